@@ -5,7 +5,7 @@ import { answersJobs } from './peers/beanstalkd.ts'
 import { dataFolder, type RingmqOptions, startRingmq, type Subject } from './subjects.ts'
 
 /** Each waits up to 10 s for the leader, which reads all jobs first. */
-const questionsMax = 30
+const requestsMax = 30
 
 export async function startJobs (
   options: Pick<RingmqOptions, 'flush' | 'keepData' | 'root' | 'env'>
@@ -17,7 +17,7 @@ export async function startJobs (
     dataDir: dataFolder('ringmq-jobs')
   })
   // The port opens a moment after the other one.
-  for (let left = questionsMax; !await answersJobs(port).catch(async () => await sleep(100, false));) {
+  for (let left = requestsMax; !await answersJobs(port).catch(async () => await sleep(100, false));) {
     if (--left === 0) throw new Error('the job queue does not answer')
   }
   return { ...subject, port }

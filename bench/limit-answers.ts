@@ -85,11 +85,11 @@ const bodies: Readonly<Record<number, Body>> = {
   },
   [apiKey.listOffsets]: (reader, writer, topics) => {
     reader.int32()
-    const asked = reader.list(() => ({
+    const requested = reader.list(() => ({
       name: reader.string() ?? '',
       parts: reader.list(() => ({ index: reader.int32(), timestamp: reader.int64() }))
     }))
-    writer.list(asked, ({ name, parts }) => {
+    writer.list(requested, ({ name, parts }) => {
       const ends = topics.partitions(name) === undefined ? [] : topics.ends(name)
       writer.string(name).list(parts, ({ index, timestamp }) => {
         writer.int32(index).int16(ends[index] === undefined ? 3 : 0).int64(-1).int64(
@@ -132,9 +132,9 @@ const bodies: Readonly<Record<number, Body>> = {
   },
   [apiKey.offsetFetch]: (reader, writer) => {
     reader.string()
-    const asked = reader.list(() => ({ name: reader.string(), parts: reader.list(() => reader.int32()) }))
+    const requested = reader.list(() => ({ name: reader.string(), parts: reader.list(() => reader.int32()) }))
     writer.list(
-      asked,
+      requested,
       ({ name, parts }) => writer.string(name).list(parts, index => writer.int32(index).int64(-1).string('').int16(0))
     )
   },
@@ -143,7 +143,7 @@ const bodies: Readonly<Record<number, Body>> = {
     reader.int32()
     reader.string()
     reader.int64()
-    const asked = reader.list(() => ({
+    const requested = reader.list(() => ({
       name: reader.string(),
       parts: reader.list(() => {
         const index = reader.int32()
@@ -152,12 +152,12 @@ const bodies: Readonly<Record<number, Body>> = {
         return index
       })
     }))
-    writer.list(asked, ({ name, parts }) => writer.string(name).list(parts, index => writer.int32(index).int16(0)))
+    writer.list(requested, ({ name, parts }) => writer.string(name).list(parts, index => writer.int32(index).int16(0)))
   }
 }
 
 /** Answers one request whose body is `body`. @throws on an API it does not speak */
-export function answer (
+export function respond (
   connection: ConnectionLike,
   topics: Topics,
   port: number,

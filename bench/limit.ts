@@ -10,7 +10,7 @@ import { mkdirSync } from 'node:fs'
 import { createServer, Socket } from 'node:net'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { answer, type ConnectionLike, type Topics } from './limit-answers.ts'
+import { respond, type ConnectionLike, type Topics } from './limit-answers.ts'
 import { Partition, pool, type SyncKind } from './limit-partition.ts'
 import { apiKey } from './wire.ts'
 
@@ -75,7 +75,7 @@ interface Waiting {
 
 /** The batches and answers of a loop turn, and the memory that its writes need; while one is being synced, the next forms. */
 let dirty = new Set<Partition>()
-let answering: Connection[] = []
+let responding: Connection[] = []
 let lent: Buffer<ArrayBuffer>[] = []
 let turnScheduled = false
 let flushing = false
@@ -89,19 +89,19 @@ function scheduleTurn (): void {
 
 function endTurn (): void {
   turnScheduled = false
-  const [partitions, connections] = [dirty, answering]
+  const [partitions, connections] = [dirty, responding]
   dirty = new Set()
-  answering = []
-  const answers = connections.map(connection => connection.seal())
+  responding = []
+  const responses = connections.map(connection => connection.seal())
   const memory = lent
   lent = []
   let left = partitions.size
   const finish = (): void => {
     flushing = false
     for (const buffer of memory) pool.give(buffer)
-    connections.forEach((connection, index) => connection.send(answers[index]!))
+    connections.forEach((connection, index) => connection.send(responses[index]!))
     for (const connection of waiting) connection.wake(false)
-    if (dirty.size > 0 || answering.length > 0) scheduleTurn()
+    if (dirty.size > 0 || responding.length > 0) scheduleTurn()
   }
   if (left === 0) return finish()
   flushing = true
@@ -214,7 +214,7 @@ class Connection implements ConnectionLike {
         this.#fetch(bytes, body, correlation)
         return false
       default:
-        answer(this, broker, listening.port, key, bytes.readInt16BE(at + 2), correlation, bytes.subarray(body, end))
+        respond(this, broker, listening.port, key, bytes.readInt16BE(at + 2), correlation, bytes.subarray(body, end))
         return false
     }
   }
@@ -280,7 +280,9 @@ class Connection implements ConnectionLike {
         })
       }
     }
-    if (this.#groups === 0 && (maxWaitMs === 0 || this.#available(parts))) return this.#answerFetch(correlation, parts)
+    if (this.#groups === 0 && (maxWaitMs === 0 || this.#available(parts))) {
+      return this.#respondToFetch(correlation, parts)
+    }
     this.#waiting = { correlation, parts, timer: setTimeout(() => this.wake(true), maxWaitMs), due: maxWaitMs === 0 }
     waiting.add(this)
   }
@@ -298,11 +300,11 @@ class Connection implements ConnectionLike {
     clearTimeout(timer)
     this.#waiting = undefined
     waiting.delete(this)
-    this.#answerFetch(correlation, parts)
+    this.#respondToFetch(correlation, parts)
   }
 
   /** Head and record bytes lie in one buffer and leave in one write. */
-  #answerFetch (correlation: number, parts: readonly FetchPart[]): void {
+  #respondToFetch (correlation: number, parts: readonly FetchPart[]): void {
     const names = new Map<string, FetchPart[]>()
     for (const part of parts) names.set(part.topic, [...names.get(part.topic) ?? [], part])
     const capacity = 64 + parts.reduce((sum, part) => sum + 64 + part.topic.length + part.maxBytes, 0)
@@ -310,11 +312,11 @@ class Connection implements ConnectionLike {
     target.writeInt32BE(correlation, 4)
     target.writeInt32BE(0, 8)
     let at = target.writeInt32BE(names.size, 12)
-    for (const [name, asked] of names) {
+    for (const [name, requested] of names) {
       at = target.writeInt16BE(name.length, at)
       at += target.write(name, at, 'latin1')
-      at = target.writeInt32BE(asked.length, at)
-      for (const part of asked) {
+      at = target.writeInt32BE(requested.length, at)
+      for (const part of requested) {
         const partition = broker.topics.get(name)?.[part.partition]
         const visible = partition?.visible ?? -1
         at = target.writeInt32BE(part.partition, at)
@@ -346,7 +348,7 @@ class Connection implements ConnectionLike {
     if (!this.#queued) {
       this.#queued = true
       this.#groups++
-      answering.push(this)
+      responding.push(this)
     }
     scheduleTurn()
   }
@@ -354,16 +356,16 @@ class Connection implements ConnectionLike {
   /** Takes the answers of the group that closes now. Unless groups are synced they are sent before new ones come, so their memory is used again. */
   seal (): Buffer {
     this.#queued = false
-    const answers = this.#out.subarray(0, this.#outEnd)
+    const responses = this.#out.subarray(0, this.#outEnd)
     this.#outEnd = 0
     if (always) this.#out = Buffer.allocUnsafe(1024) as Buffer<ArrayBuffer>
-    return answers
+    return responses
   }
 
-  send (answers: Buffer): void {
+  send (responses: Buffer): void {
     this.#groups--
-    if (answers.length === 0 || this.#socket.destroyed) return
-    this.#socket.write(answers)
+    if (responses.length === 0 || this.#socket.destroyed) return
+    this.#socket.write(responses)
     // What the kernel did not take at once is still being read from this memory.
     if (this.#socket.writableLength > 0) this.#out = Buffer.allocUnsafeSlow(1024)
   }

@@ -120,10 +120,10 @@ export class Server {
   }
 
   /**
-   * Starts the process and waits until `answers` resolves true; it is asked again and again, a pause of 2 ms between.
+   * Starts the process and waits until `responses` resolves true; it is asked again and again, a pause of 2 ms between.
    * @throws when the process ends before that or `withinMs` passes; the message holds the end of its log
    */
-  static async start (command: ServerCommand, answers: () => Promise<boolean>, withinMs = 60_000): Promise<Server> {
+  static async start (command: ServerCommand, responses: () => Promise<boolean>, withinMs = 60_000): Promise<Server> {
     mkdirSync(dirname(command.logFile), { recursive: true })
     const log = openSync(command.logFile, 'w')
     const started = performance.now()
@@ -139,7 +139,7 @@ export class Server {
       performance.now() - started < withinMs && failures.length === 0 && child.exitCode === null &&
       child.signalCode === null
     ) {
-      if (await answers().catch(() => false)) return new Server(command.name, child, performance.now() - started)
+      if (await responses().catch(() => false)) return new Server(command.name, child, performance.now() - started)
       await sleep(2)
     }
     child.kill('SIGKILL')

@@ -175,12 +175,12 @@ async function produce (options: AppendOptions): Promise<LoadOutcome> {
   if (options.keepTopic !== true) await client.deleteTopic(topic)
   client.close()
   const messages = outcome.requests * recordsPerBatch
-  const refused = protocols.reduce((sum, protocol) => sum + protocol.refused, 0)
+  const rejected = protocols.reduce((sum, protocol) => sum + protocol.refused, 0)
   return {
     ...outcome,
     messages,
     bytes: messages * options.valueBytes,
-    checksum: new Checksum().add(records + refused * recordsPerBatch).add(partitions).toString()
+    checksum: new Checksum().add(records + rejected * recordsPerBatch).add(partitions).toString()
   }
 }
 

@@ -2,7 +2,7 @@
  * Nanoseconds of CPU for each entry of a timing wheel that holds a million: to insert it, to cancel it, and to hand it out when it is due.
  * `npm run bench -- timing-wheel`
  */
-import { seededChance } from '../src/base/prng.ts'
+import { seededRandom } from '../src/base/prng.ts'
 import { TimingWheel } from '../src/runtime/timing-wheel.ts'
 import { benchOptions, Checksum, figure, type Measurement, median, Results, seed, total } from './harness.ts'
 
@@ -33,8 +33,8 @@ function measured (run: (checksum: Checksum) => number): Measurement {
 
 /** Fills a wheel, cancels every other entry and lets time pass from one due time to the next. */
 function steps (spanMs: number): Record<string, () => Measurement> {
-  const chance = seededChance(seed)
-  const due = Float64Array.from({ length: count }, () => start + 1 + Math.floor(chance.next() * spanMs))
+  const random = seededRandom(seed)
+  const due = Float64Array.from({ length: count }, () => start + 1 + Math.floor(random.next() * spanMs))
   const handles = new Int32Array(count)
   const wheel = new TimingWheel(start)
   return {

@@ -3,7 +3,7 @@
  * the first one is given out.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { endOfAnswer } from './delayed/beanstalkd.ts'
+import { endOfResponse } from './delayed/beanstalkd.ts'
 import { Pipeline } from './delayed/pipeline.ts'
 import { benchOptions, figure, Results, wants } from './harness.ts'
 import { startJobs } from './job-subjects.ts'
@@ -14,7 +14,7 @@ const options = benchOptions()
 const jobs = options.smoke ? 1000 : 5_000_000
 const valueBytes = 100
 const connections = 4
-const underWay = 250
+const inFlight = 250
 /** In which a server gives back what it does not need. */
 const restMs = options.smoke ? 10 : 10_000
 
@@ -24,17 +24,17 @@ const starters: Record<string, (keepData: boolean) => Promise<Subject>> = {
 }
 
 async function ask (port: number, command: string, expected: string, times = 1): Promise<void> {
-  const connection = await Pipeline.connect(port, endOfAnswer)
+  const connection = await Pipeline.connect(port, endOfResponse)
   const bytes = Buffer.from(command)
   try {
-    for (let left = times; left > 0; left -= underWay) {
+    for (let left = times; left > 0; left -= inFlight) {
       for (
-        const answer of await Promise.all(
-          Array.from({ length: Math.min(left, underWay) }, async () => await connection.ask(bytes))
+        const response of await Promise.all(
+          Array.from({ length: Math.min(left, inFlight) }, async () => await connection.ask(bytes))
         )
       ) {
-        if (!answer.toString('latin1', 0, expected.length).startsWith(expected)) {
-          throw new Error(answer.toString('latin1'))
+        if (!response.toString('latin1', 0, expected.length).startsWith(expected)) {
+          throw new Error(response.toString('latin1'))
         }
       }
     }

@@ -147,8 +147,8 @@ export class Broker {
     )
   }
 
-  async #ask<Answer> (question: (client: Client) => Promise<Answer>): Promise<Answer> {
+  async #ask<Response> (request: (client: Client) => Promise<Response>): Promise<Response> {
     const client = await Client.connect(this.#subject.port)
-    return await question(client).finally(() => client.close())
+    return await request(client).finally(() => client.close())
   }
 }

@@ -3,7 +3,7 @@
  * produced with acks=all, each tried for 200 ms at whoever is said to lead, and the gap between two successes is the figure.
  * What was acknowledged is read and checked at the end.
  */
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { check } from '../../test/cluster/checker.ts'
 import { ClusterClient, sleep } from '../../test/cluster/cluster-client.ts'
 import { History } from '../../test/cluster/history.ts'
@@ -19,8 +19,8 @@ export const failures = ['kill', 'pause', 'drop', 'graceful'] as const
 export type Failure = typeof failures[number]
 
 const topicPartitions = 6
-const answerMs = 200
-const patientMs = 5000
+const responseTimeoutMs = 200
+const longWaitMs = 5000
 const successesAfter = 50
 const recoverMsMax = 60_000
 let topics = 0
@@ -28,8 +28,8 @@ let topics = 0
 /** Breaks and mends `times` times. Figures: the gaps, and with `graceful` what users of libraries saw. */
 export async function failOver (subject: ClusterSubject, failure: Failure, times: number): Promise<Values> {
   const { addresses } = subject
-  const looker = new ClusterClient({ addresses, answerMs: patientMs })
-  const prober = new ClusterClient({ addresses, answerMs })
+  const looker = new ClusterClient({ addresses, answerMs: longWaitMs })
+  const prober = new ClusterClient({ addresses, answerMs: responseTimeoutMs })
   const history = new History()
   const topic = `${failure}-${process.pid}-${topics++}`
   await topicWithThree(looker, addresses, topic, topicPartitions)
@@ -40,7 +40,7 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
     topic,
     partition: 0,
     key: keys[0]!,
-    chance: seededChance(1),
+    random: seededRandom(1),
     window: 1,
     paceMs: 1,
     retryMs: 2,
@@ -48,7 +48,7 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
   })
   const libraries = failure === 'graceful'
     ? realClientNames.map(name =>
-      new RealProducer(name, { addresses, topic, keys, history, chance: seededChance(2), paceMs: 5 })
+      new RealProducer(name, { addresses, topic, keys, history, random: seededRandom(2), paceMs: 5 })
     )
     : []
   producer.start()
@@ -130,7 +130,7 @@ async function moved ({ pulse }: Pick<RawProducer, 'pulse'>, more: number): Prom
 /** Kills the broker that leads most of many partitions. Figures: until every partition has a leader again, and takes a record. */
 export async function electionStorm (subject: ClusterSubject, partitions: number): Promise<Values> {
   const { addresses } = subject
-  const client = new ClusterClient({ addresses, answerMs: patientMs })
+  const client = new ClusterClient({ addresses, answerMs: longWaitMs })
   const topic = `storm-${process.pid}-${topics++}`
   try {
     await topicWithThree(client, addresses, topic, partitions)
@@ -157,7 +157,7 @@ export async function electionStorm (subject: ClusterSubject, partitions: number
         topic,
         partition,
         key: history.addKey(`${topic}/${partition}`),
-        chance: seededChance(partition),
+        random: seededRandom(partition),
         window: 1,
         paceMs: 10_000,
         recordsMax: 1

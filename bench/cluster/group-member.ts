@@ -24,7 +24,7 @@ export interface GroupMemberOptions {
   readonly commits: boolean
 }
 
-const answerMs = 200
+const responseTimeoutMs = 200
 const heartbeatMs = 100
 const retryMs = 2
 const sessionTimeoutMs = 10_000
@@ -64,7 +64,7 @@ export class GroupMember {
 
   constructor (options: GroupMemberOptions) {
     this.#options = options
-    this.#client = new ClusterClient({ addresses: options.addresses, answerMs })
+    this.#client = new ClusterClient({ addresses: options.addresses, answerMs: responseTimeoutMs })
   }
 
   start (): void {
@@ -103,7 +103,7 @@ export class GroupMember {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    withinMs = answerMs
+    withinMs = responseTimeoutMs
   ): Promise<ResponseToRead<A>> {
     this.#coordinator ??= await this.#client.ask(
       findCoordinator,

@@ -14,7 +14,7 @@ import { GroupMember } from './group-member.ts'
 import { type ClusterSubject, costSince, cpuOf } from './subject.ts'
 import { eventually, topicWithThree, wholeTopic } from './topics.ts'
 
-const patientMs = 5000
+const longWaitMs = 5000
 const commitsAfter = 50
 let groups = 0
 
@@ -36,7 +36,7 @@ function throwFaults (members: readonly GroupMember[]): void {
 /** Kills the coordinator's broker `times` times while three members commit. The figure is the gap of the member that waited longest. */
 export async function groupFailover (subject: ClusterSubject, times: number): Promise<Values> {
   const { addresses } = subject
-  const client = new ClusterClient({ addresses, answerMs: patientMs })
+  const client = new ClusterClient({ addresses, answerMs: longWaitMs })
   const groupId = `failover-${process.pid}-${groups++}`
   const topic = groupId
   await topicWithThree(client, addresses, topic, 3)
@@ -80,7 +80,7 @@ export async function groupFailover (subject: ClusterSubject, times: number): Pr
 /** A ninth member joins eight, and leaves again, `times` times. The figure is how long it takes until all have their new assignment. */
 export async function rebalance (subject: ClusterSubject, partitions: number, times: number): Promise<Values> {
   const { addresses } = subject
-  const client = new ClusterClient({ addresses, answerMs: patientMs })
+  const client = new ClusterClient({ addresses, answerMs: longWaitMs })
   const groupId = `rebalance-${process.pid}-${groups++}`
   const newMember = (): GroupMember =>
     new GroupMember({ addresses, groupId, topic: groupId, partitions, commits: false })
@@ -138,7 +138,7 @@ const heartbeatMs = 3000
 /** Groups with one member each, which heartbeat every 3 s as clients do. The figures are what the brokers use with and without them. */
 export async function idleGroups (subject: ClusterSubject, count: number, seconds: number): Promise<Values> {
   const { addresses } = subject
-  const client = new ClusterClient({ addresses, answerMs: patientMs })
+  const client = new ClusterClient({ addresses, answerMs: longWaitMs })
   const connections: RawClient[] = []
   const end = new AbortController()
   let beats = 0

@@ -78,7 +78,7 @@ export async function startKafkaCluster (kind: NetworkKind): Promise<ClusterSubj
         args: words,
         logFile: join(folder, `node-${index + 1}`, 'server.log')
       },
-      async () => await answers(addresses[index]!),
+      async () => await responses(addresses[index]!),
       120_000
     )
   }
@@ -111,7 +111,7 @@ export async function startKafkaCluster (kind: NetworkKind): Promise<ClusterSubj
 }
 
 /** Whether it lists a broker. */
-async function answers (address: string): Promise<boolean> {
+async function responses (address: string): Promise<boolean> {
   const client = await RawClient.connect(address, 1000)
   try {
     return (await client.call(metadata, 12, { topics: [], allowAutoTopicCreation: false }, 1000)).brokers.length > 0

@@ -7,7 +7,7 @@ const consumers = 16
 const ttrSeconds = 600
 
 /** A line, and behind some of them as many bytes as the line ends with, and a line's end. */
-export function endOfAnswer (bytes: Buffer, at: number): number {
+export function endOfResponse (bytes: Buffer, at: number): number {
   const lineEnd = bytes.indexOf(0x0d, at)
   if (lineEnd === -1 || lineEnd + 2 > bytes.length) return -1
   // RESERVED, OK
@@ -19,12 +19,12 @@ export function endOfAnswer (bytes: Buffer, at: number): number {
 
 export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<DelayedQueue> {
   let beanstalkd = await startBeanstalkd('os')
-  let connection = await Pipeline.connect(beanstalkd.port, endOfAnswer)
+  let connection = await Pipeline.connect(beanstalkd.port, endOfResponse)
   const taking: Pipeline[] = []
   const filler = Buffer.alloc(valueBytes - 8, 0x61)
   const countOf = async (ids: readonly MessageId[], command: string, wanted: RegExp): Promise<number> => {
-    const answers = await Promise.all(ids.map(async id => await connection.ask(Buffer.from(`${command} ${id}\r\n`))))
-    return answers.filter(answer => wanted.test(answer.toString('latin1'))).length
+    const responses = await Promise.all(ids.map(async id => await connection.ask(Buffer.from(`${command} ${id}\r\n`))))
+    return responses.filter(response => wanted.test(response.toString('latin1'))).length
   }
   return {
     name: 'beanstalkd',
@@ -35,11 +35,11 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
     putsMax: 4,
     put: async (first, count, dues) => {
       const now = Date.now()
-      const answers: Array<Promise<Buffer>> = []
+      const responses: Array<Promise<Buffer>> = []
       for (let mark = first; mark < first + count; mark++) {
         const seconds = Math.max(0, Math.round((dues[mark]! - now) / 1000))
         dues[mark] = now + 1000 * seconds
-        answers.push(
+        responses.push(
           connection.ask(
             Buffer.from(`put 0 ${seconds} ${ttrSeconds} ${valueBytes}\r\n${String(mark).padStart(8, '0')}`),
             filler,
@@ -47,22 +47,24 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
           )
         )
       }
-      return (await Promise.all(answers)).map(answer => {
-        const line = answer.toString('latin1')
+      return (await Promise.all(responses)).map(response => {
+        const line = response.toString('latin1')
         if (!line.startsWith('INSERTED ')) throw new Error(`beanstalkd: ${line}`)
         return Number(line.slice(9))
       })
     },
     consume: async arrived => {
       for (let i = 0; i < consumers; i++) {
-        const own = await Pipeline.connect(beanstalkd.port, endOfAnswer)
+        const own = await Pipeline.connect(beanstalkd.port, endOfResponse)
         taking.push(own)
         const take = async (): Promise<void> => {
           for (let reserved = own.ask(Buffer.from('reserve\r\n'));;) {
-            const answer = await reserved
-            const valueAt = answer.indexOf(0x0a) + 1
-            arrived(Number(answer.toString('latin1', valueAt, valueAt + 8)))
-            const deleted = own.ask(Buffer.from(`delete ${answer.toString('latin1', 9, answer.indexOf(0x20, 9))}\r\n`))
+            const response = await reserved
+            const valueAt = response.indexOf(0x0a) + 1
+            arrived(Number(response.toString('latin1', valueAt, valueAt + 8)))
+            const deleted = own.ask(
+              Buffer.from(`delete ${response.toString('latin1', 9, response.indexOf(0x20, 9))}\r\n`)
+            )
             reserved = own.ask(Buffer.from('reserve\r\n'))
             reserved.catch(() => {})
             await deleted
@@ -82,7 +84,7 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
       connection.close()
       await beanstalkd.stop(signal)
       beanstalkd = await startBeanstalkd('os', true)
-      connection = await Pipeline.connect(beanstalkd.port, endOfAnswer)
+      connection = await Pipeline.connect(beanstalkd.port, endOfResponse)
     },
     stop: async () => {
       for (const own of [connection, ...taking]) own.close()

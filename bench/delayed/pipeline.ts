@@ -3,22 +3,22 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 
 /** Returns where the answer ends that begins at `at`; -1: its end is not here yet. */
-export type EndOfAnswer = (bytes: Buffer, at: number) => number
+export type EndOfResponse = (bytes: Buffer, at: number) => number
 
 interface Waiting {
-  readonly resolve: (answer: Buffer) => void
+  readonly resolve: (response: Buffer) => void
   readonly reject: (error: Error) => void
 }
 
 export class Pipeline {
   readonly #socket: Socket
-  readonly #endOf: EndOfAnswer
+  readonly #endOf: EndOfResponse
   #waiting: Waiting[] = []
   #answered = 0
   #chunks: Buffer[] = []
   #error: Error | undefined
 
-  private constructor (socket: Socket, endOf: EndOfAnswer) {
+  private constructor (socket: Socket, endOf: EndOfResponse) {
     this.#socket = socket
     this.#endOf = endOf
     socket.on('data', (bytes: Buffer) => this.#received(bytes))
@@ -26,7 +26,7 @@ export class Pipeline {
     socket.on('close', () => this.#fail(new Error('the connection was closed')))
   }
 
-  static async connect (port: number, endOf: EndOfAnswer, host = '127.0.0.1'): Promise<Pipeline> {
+  static async connect (port: number, endOf: EndOfResponse, host = '127.0.0.1'): Promise<Pipeline> {
     const socket = connect({ port, host, noDelay: true })
     await once(socket, 'connect')
     return new Pipeline(socket, endOf)

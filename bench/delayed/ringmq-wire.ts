@@ -96,11 +96,11 @@ export function totalsRequest (topic: string, partition: number): Buffer {
 }
 
 /** @throws on an error code */
-export function pendingIn (answer: Buffer, topic: string): number {
+export function pendingIn (response: Buffer, topic: string): number {
   // Size, correlation, tags, throttle time, one topic with its name and id, one partition with its index.
   const at = 13 + 1 + 1 + Buffer.byteLength(topic) + 16 + 1 + 4
-  const error = answer.readInt16BE(at)
+  const error = response.readInt16BE(at)
   if (error !== 0) throw new Error(`RingMQ answered with error ${error}`)
   // Behind the error code and a text that is not there.
-  return Number(answer.readBigInt64BE(at + 3))
+  return Number(response.readBigInt64BE(at + 3))
 }

@@ -11,7 +11,7 @@ import { DelayedBatch, marksIn, pendingIn, totalsRequest } from './ringmq-wire.t
 const topic = 'delayed'
 const fetchBytes = 1 << 20
 
-const endOfAnswer = (bytes: Buffer, at: number): number => {
+const endOfResponse = (bytes: Buffer, at: number): number => {
   const end = at + 4 + (bytes.length - at < 4 ? Infinity : bytes.readInt32BE(at))
   return end > bytes.length ? -1 : end
 }
@@ -25,7 +25,7 @@ export async function openRingmq (
   const setUp = await Client.connect(subject.port)
   await setUp.createTopic(topic, partitions, { 'ringmq.delay': 'true', 'ringmq.pending.max': '10000000' })
   setUp.close()
-  let connection = await Pipeline.connect(subject.port, endOfAnswer)
+  let connection = await Pipeline.connect(subject.port, endOfResponse)
   const fetchers: Fetcher[] = []
   const batches = new Map<number, DelayedBatch>()
   let puts = 0
@@ -53,10 +53,10 @@ export async function openRingmq (
       let batch = batches.get(count)
       if (batch === undefined) batches.set(count, batch = new DelayedBatch(count, valueBytes))
       const partition = puts++ % partitions
-      const answer = await connection.ask(produceRequest(topic, [{ partition, batch: batch.fill(first, dues) }]))
+      const response = await connection.ask(produceRequest(topic, [{ partition, batch: batch.fill(first, dues) }]))
       const at = 22 + Buffer.byteLength(topic)
-      if (answer.readInt16BE(at) !== 0) throw new Error(`produce failed with error ${answer.readInt16BE(at)}`)
-      const baseOffset = Number(answer.readBigInt64BE(at + 2))
+      if (response.readInt16BE(at) !== 0) throw new Error(`produce failed with error ${response.readInt16BE(at)}`)
+      const baseOffset = Number(response.readBigInt64BE(at + 2))
       return Array.from({ length: count }, (_, index) => `${partition}-${baseOffset + index}`)
     },
     consume: async arrived => {
@@ -65,10 +65,10 @@ export async function openRingmq (
       const offsets = new Array<number>(partitions).fill(0)
       const take = async (): Promise<void> => {
         for (;;) {
-          const answer = await fetcher.fetch(
+          const response = await fetcher.fetch(
             fetchRequest(topic, offsets.map((offset, partition) => ({ partition, offset })), fetchBytes, 500)
           )
-          forRecords(answer, (partition, records) => {
+          forRecords(response, (partition, records) => {
             offsets[partition] = marksIn(records, offsets[partition]!, arrived)
           })
         }
@@ -91,7 +91,7 @@ export async function openRingmq (
       connection.close()
       await subject.stop(signal)
       subject = await startRingmq({ flush: 'os', keepData: true, ...env })
-      connection = await Pipeline.connect(subject.port, endOfAnswer)
+      connection = await Pipeline.connect(subject.port, endOfResponse)
     },
     stop: async () => {
       await client.close()

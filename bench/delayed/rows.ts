@@ -168,7 +168,7 @@ const put: Row = {
 /** One message a call, and so many calls are under way. */
 const callsMax = 2000
 
-function asking (action: 'query' | 'cancel'): Row {
+function requesting (action: 'query' | 'cancel'): Row {
   return {
     name: action,
     messages: 200_000,
@@ -262,8 +262,8 @@ export const rows: readonly Row[] = [
   lateness(100_000, 5000),
   pending,
   put,
-  asking('query'),
-  asking('cancel'),
+  requesting('query'),
+  requesting('cancel'),
   burst('burst', false),
   burst('burst-scattered', true)
 ]

@@ -140,21 +140,21 @@ class Connection {
       this.#carry = Buffer.alloc(0)
     }
     let at = 0
-    let answers = 0
+    let responses = 0
     try {
       while (at < end) {
         const next = this.#protocol.parse(buffer, at, end)
         if (next < 0) break
         at = next
         phase.answered(now - this.#sentAt[this.#answered++ % this.#protocol.frameCount]!)
-        answers++
+        responses++
       }
     } catch (error) {
       return phase.fail(error as Error)
     }
     if (at < end) this.#carry = Buffer.from(buffer.subarray(at, end))
-    phase.open -= answers
-    this.#send(answers)
+    phase.open -= responses
+    this.#send(responses)
     if (phase.open === 0) phase.end()
   }
 
@@ -192,13 +192,13 @@ export async function runAppends (load: AppendLoad, protocols: readonly AppendPr
   }
   try {
     await run({ requests: load.warmupRequests, secondsMax: load.warmupSecondsMax ?? load.secondsMax })
-    const refusals = (): number => protocols.reduce((sum, protocol) => sum + (protocol.refused ?? 0), 0)
-    const refusedBefore = refusals()
+    const rejections = (): number => protocols.reduce((sum, protocol) => sum + (protocol.refused ?? 0), 0)
+    const rejectedBefore = rejections()
     let phase!: Phase
     const observed = await observe(load.serverPid, async () => {
       phase = await run(load)
     })
-    const refused = refusals() - refusedBefore
+    const refused = rejections() - rejectedBefore
     return {
       ...observed,
       requests: phase.done - refused,

@@ -59,7 +59,7 @@ export class Fetcher {
   readonly #socket: Socket
   #answer = Buffer.allocUnsafeSlow(2 ** 20)
   #end = 0
-  #resolve: ((answer: Buffer) => void) | undefined
+  #resolve: ((response: Buffer) => void) | undefined
   #reject: ((error: Error) => void) | undefined
 
   private constructor (port: number, connected: () => void) {
@@ -118,20 +118,20 @@ export class Fetcher {
 }
 
 /** Calls `visit` with each partition's records in the answer to a Fetch 4. @throws on an error code */
-export function forRecords (answer: Buffer, visit: (partition: number, records: Buffer) => void): void {
-  if (answer.readInt32BE(12) === 0) return
-  let at = 18 + answer.readInt16BE(16)
-  const count = answer.readInt32BE(at)
+export function forRecords (response: Buffer, visit: (partition: number, records: Buffer) => void): void {
+  if (response.readInt32BE(12) === 0) return
+  let at = 18 + response.readInt16BE(16)
+  const count = response.readInt32BE(at)
   at += 4
   for (let left = count; left > 0; left--) {
-    const partition = answer.readInt32BE(at)
-    const error = answer.readInt16BE(at + 4)
+    const partition = response.readInt32BE(at)
+    const error = response.readInt16BE(at + 4)
     // NOT_LEADER_OR_FOLLOWER: the partition is on its way to another thread and is asked again.
     if (error !== 0 && error !== 6) throw new Error(`fetch of partition ${partition} failed with error ${error}`)
-    const aborted = Math.max(0, answer.readInt32BE(at + 22))
+    const aborted = Math.max(0, response.readInt32BE(at + 22))
     at += 26 + aborted * 16
-    const bytes = Math.max(0, answer.readInt32BE(at))
-    visit(partition, answer.subarray(at + 4, at + 4 + bytes))
+    const bytes = Math.max(0, response.readInt32BE(at))
+    visit(partition, response.subarray(at + 4, at + 4 + bytes))
     at += 4 + bytes
   }
 }
@@ -151,9 +151,9 @@ async function readAll (
     ) => ({ partition, offset }))
     if (parts.length === 0) return messages
     const sent = performance.now()
-    const answer = await fetcher.fetch(fetchRequest(load.topic, parts, load.maxBytes, 500))
+    const response = await fetcher.fetch(fetchRequest(load.topic, parts, load.maxBytes, 500))
     latencies.push(performance.now() - sent)
-    forRecords(answer, (partition, records) => {
+    forRecords(response, (partition, records) => {
       const offset = next.get(partition)!
       const after = walkBatches(records, offset)
       messages += after - offset

@@ -17,7 +17,7 @@ const command = {
   getTopic: 300,
   createTopic: 302
 } as const
-const answerHeadBytes = 8
+const responseHeadBytes = 8
 const indexEntryBytes = 16
 const messageField = { id: 8, payloadLength: 52, payload: 64 } as const
 /** In the description of a topic. */
@@ -50,7 +50,7 @@ async function call (port: number, frame: Buffer): Promise<Buffer> {
   // Leaving the loop closes the socket.
   for await (const bytes of socket) {
     received = Buffer.concat([received, bytes as Buffer])
-    if (received.length < answerHeadBytes || received.length < answerHeadBytes + received.readUInt32LE(4)) continue
+    if (received.length < responseHeadBytes || received.length < responseHeadBytes + received.readUInt32LE(4)) continue
     if (received.readUInt32LE(0) !== 0) {
       throw new Error(
         `Iggy: command ${loggedIn ? frame.readUInt32LE(4) : command.login} failed with status ${
@@ -58,7 +58,7 @@ async function call (port: number, frame: Buffer): Promise<Buffer> {
         }`
       )
     }
-    if (loggedIn) return received.subarray(answerHeadBytes)
+    if (loggedIn) return received.subarray(responseHeadBytes)
     loggedIn = true
     received = Buffer.alloc(0)
     socket.write(frame)
@@ -132,10 +132,10 @@ export class IggyAppend implements AppendProtocol {
   stamp (): void {}
 
   parse (bytes: Buffer, at: number, end: number): number {
-    if (end - at < answerHeadBytes) return -1
+    if (end - at < responseHeadBytes) return -1
     if (bytes.readUInt32LE(at) !== 0) throw new Error(`Iggy: sending failed with status ${bytes.readUInt32LE(at)}`)
     if (bytes.readUInt32LE(at + 4) !== 0) throw new Error(`Iggy: an answer of ${bytes.readUInt32LE(at + 4)} bytes`)
     this.acknowledged++
-    return at + answerHeadBytes
+    return at + responseHeadBytes
   }
 }

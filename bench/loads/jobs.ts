@@ -126,13 +126,13 @@ class Connection {
   }
 
   #received (bytes: number): void {
-    const answer = this.#carry.length === 0
+    const response = this.#carry.length === 0
       ? shared.subarray(0, bytes)
       : Buffer.concat([this.#carry, shared.subarray(0, bytes)])
     try {
-      const id = this.#take(answer)
+      const id = this.#take(response)
       if (id === -1) {
-        this.#carry = Buffer.from(answer)
+        this.#carry = Buffer.from(response)
         return
       }
       this.#carry = Buffer.alloc(0)
@@ -145,19 +145,19 @@ class Connection {
   }
 
   /** @returns the id that the answer names, 0 if it names none, -1 if it is not complete. @throws when it is not the right one */
-  #take (answer: Buffer): number {
-    const end = answer.indexOf(lineEnd)
+  #take (response: Buffer): number {
+    const end = response.indexOf(lineEnd)
     if (end === -1) return -1
-    const [word, id = '0', bytes = '0'] = answer.toString('latin1', 0, end).split(' ')
+    const [word, id = '0', bytes = '0'] = response.toString('latin1', 0, end).split(' ')
     const command = this.#commands[this.#step]!
     if (word !== { put: 'INSERTED', reserve: 'RESERVED', delete: 'DELETED' }[command]) {
-      throw new Error(`${command} was answered with ${answer.toString('latin1', 0, end)}`)
+      throw new Error(`${command} was answered with ${response.toString('latin1', 0, end)}`)
     }
     if (command === 'reserve') {
       const valueAt = end + 2
-      if (answer.length < valueAt + Number(bytes) + 2) return -1
-      this.#jobs.take(Number(answer.toString('latin1', valueAt, valueAt + numberBytes)))
-    } else if (answer.length < end + 2) return -1
+      if (response.length < valueAt + Number(bytes) + 2) return -1
+      this.#jobs.take(Number(response.toString('latin1', valueAt, valueAt + numberBytes)))
+    } else if (response.length < end + 2) return -1
     return Number(id)
   }
 }

@@ -65,7 +65,7 @@ export function sharesOf (ports: readonly number[], connections: number): Share[
 
 /** NOT_LEADER_OR_FOLLOWER: the partition is on its way to another thread, clients try again. A few are counted, many are a failure. */
 const notLeader = 6
-const refusedMax = 10_000
+const rejectedMax = 10_000
 
 /** A connection to `port` that sends `batch` to `partitions` in turn. */
 export class KafkaAppend implements AppendProtocol {
@@ -76,7 +76,7 @@ export class KafkaAppend implements AppendProtocol {
   refused = 0
   readonly #ledger: OffsetLedger
   readonly #baseOffsetAt: number
-  readonly #answerBytes: number
+  readonly #responseBytes: number
   readonly #lastOffsets = new Map<number, number>()
   #answers = 0
 
@@ -90,7 +90,7 @@ export class KafkaAppend implements AppendProtocol {
       Array.from({ length: this.frameCount }, (_, index) => requests[index % partitions.length]!)
     )
     this.#baseOffsetAt = 24 + Buffer.byteLength(topic)
-    this.#answerBytes = this.#baseOffsetAt + 28
+    this.#responseBytes = this.#baseOffsetAt + 28
   }
 
   stamp (index: number, sequence: number): void {
@@ -98,12 +98,14 @@ export class KafkaAppend implements AppendProtocol {
   }
 
   parse (bytes: Buffer, at: number, end: number): number {
-    if (end - at < this.#answerBytes) return -1
-    if (bytes.readInt32BE(at) !== this.#answerBytes - 4) throw new Error(`an answer of ${bytes.readInt32BE(at)} bytes`)
+    if (end - at < this.#responseBytes) return -1
+    if (bytes.readInt32BE(at) !== this.#responseBytes - 4) {
+      throw new Error(`an answer of ${bytes.readInt32BE(at)} bytes`)
+    }
     if (bytes.readInt32BE(at + 4) !== (this.#answers++ | 0)) throw new Error('an answer out of order')
     const field = at + this.#baseOffsetAt
     const error = bytes.readInt16BE(field - 2)
-    if (error === notLeader && ++this.refused <= refusedMax) return at + this.#answerBytes
+    if (error === notLeader && ++this.refused <= rejectedMax) return at + this.#responseBytes
     if (error !== 0) throw new Error(`produce failed with error ${error}, answer ${this.#answers} of this connection`)
     const partition = bytes.readInt32BE(field - 6)
     const baseOffset = bytes.readInt32BE(field) * 2 ** 32 + bytes.readUInt32BE(field + 4)
@@ -112,6 +114,6 @@ export class KafkaAppend implements AppendProtocol {
     }
     this.#lastOffsets.set(partition, baseOffset)
     this.#ledger.take(partition, baseOffset)
-    return at + this.#answerBytes
+    return at + this.#responseBytes
   }
 }

@@ -10,7 +10,7 @@ export class KafkaCommit implements AppendProtocol {
   readonly frameCount = 1
   readonly groupId: string
   readonly #topic: string
-  readonly #answerBytes: number
+  readonly #responseBytes: number
   #answers = 0
 
   constructor (groupId: string, topic: string) {
@@ -18,7 +18,7 @@ export class KafkaCommit implements AppendProtocol {
     this.#topic = topic
     this.frames = offsetCommitRequest(groupId, { topic, partition: 0, offset: 0 })
     this.frameBytes = this.frames.length
-    this.#answerBytes = 28 + Buffer.byteLength(topic)
+    this.#responseBytes = 28 + Buffer.byteLength(topic)
   }
 
   /** Behind the offset come the leader epoch and empty metadata. */
@@ -28,16 +28,18 @@ export class KafkaCommit implements AppendProtocol {
   }
 
   parse (bytes: Buffer, at: number, end: number): number {
-    if (end - at < this.#answerBytes) return -1
-    if (bytes.readInt32BE(at) !== this.#answerBytes - 4) throw new Error(`an answer of ${bytes.readInt32BE(at)} bytes`)
+    if (end - at < this.#responseBytes) return -1
+    if (bytes.readInt32BE(at) !== this.#responseBytes - 4) {
+      throw new Error(`an answer of ${bytes.readInt32BE(at)} bytes`)
+    }
     if (bytes.readInt32BE(at + 4) !== this.#answers++) throw new Error('an answer out of order')
-    const error = bytes.readInt16BE(at + this.#answerBytes - 2)
+    const error = bytes.readInt16BE(at + this.#responseBytes - 2)
     if (error !== 0) {
       throw new Error(
         `a commit of ${this.groupId} failed with error ${error}, answer ${this.#answers} of this connection`
       )
     }
-    return at + this.#answerBytes
+    return at + this.#responseBytes
   }
 
   /** @returns how many commits were answered. @throws when the group does not hold the last one */

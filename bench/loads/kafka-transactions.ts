@@ -74,7 +74,7 @@ export class TransactionalProducer {
       const found = await this.#client.call(findCoordinatorRequest(this.#id, 'transaction'))
       found.int32()
       if (found.int16() === 0) {
-        const ready = answer(
+        const ready = respond(
           await this.#client.call(
             flexible(
               apiKey.initProducerId,
@@ -109,7 +109,7 @@ export class TransactionalProducer {
 
   /** @returns false: it has to be sent again */
   async #end (): Promise<boolean> {
-    const ended = answer(
+    const ended = respond(
       await this.#client.call(
         flexible(
           apiKey.endTxn,
@@ -128,7 +128,7 @@ export class TransactionalProducer {
 
   /** @returns false: it has to be sent again */
   async #write (): Promise<boolean> {
-    const written = answer(await this.#client.call(this.#produce))
+    const written = respond(await this.#client.call(this.#produce))
     let isTaken = true
     written.uvarint()
     written.compact()
@@ -152,7 +152,7 @@ function flexible (key: number, version: number, body: (writer: Writer) => void)
 }
 
 /** Behind the tagged fields of the answer's header. */
-function answer (reader: Reader): Reader {
+function respond (reader: Reader): Reader {
   skipTags(reader)
   return reader
 }

@@ -108,27 +108,27 @@ export async function kafkaLatency (load: LatencyLoad): Promise<LatencyOutcome> 
   return await run(load, async (arrived, failed) => {
     const fetcher = await Fetcher.connect(load.port)
     const producer = open(load.port, failed)
-    let answered = 0
-    const answerBytes = 52 + Buffer.byteLength(load.topic)
+    let responded = 0
+    const responseBytes = 52 + Buffer.byteLength(load.topic)
     let bytes = 0
     producer.on('data', (data: Buffer) => {
       for (
-        let at = (answerBytes - bytes % answerBytes) % answerBytes + 22 + Buffer.byteLength(load.topic);
+        let at = (responseBytes - bytes % responseBytes) % responseBytes + 22 + Buffer.byteLength(load.topic);
         at + 2 <= data.length;
-        at += answerBytes
+        at += responseBytes
       ) {
         if (data.readInt16BE(at) !== 0) failed(new Error(`produce failed with error ${data.readInt16BE(at)}`))
       }
       bytes += data.length
-      answered = Math.floor(bytes / answerBytes)
+      responded = Math.floor(bytes / responseBytes)
     })
     let closed = false
     let offset = 0
     const poll = async (): Promise<void> => {
       for (;;) {
-        const answer = await fetcher.fetch(fetchRequest(load.topic, [{ partition: 0, offset }], 2 ** 20, 500))
+        const response = await fetcher.fetch(fetchRequest(load.topic, [{ partition: 0, offset }], 2 ** 20, 500))
         let count = 0
-        forRecords(answer, (_, records) => {
+        forRecords(response, (_, records) => {
           const after = walkBatches(records, offset)
           count += after - offset
           offset = after
@@ -141,7 +141,7 @@ export async function kafkaLatency (load: LatencyLoad): Promise<LatencyOutcome> 
     })
     return {
       send: index => {
-        if (index - answered >= frames.length) return failed(new Error('the server fell behind by two seconds'))
+        if (index - responded >= frames.length) return failed(new Error('the server fell behind by two seconds'))
         const frame = frames[index % frames.length]!
         frame.writeInt32BE(index | 0, 8)
         producer.write(frame)
@@ -170,26 +170,28 @@ export async function redisLatency (load: LatencyLoad): Promise<LatencyOutcome> 
     const read = (): void => {
       consumer.write(redisCommand('XREAD', 'BLOCK', '5000', 'STREAMS', load.topic, last))
     }
-    let answer = Buffer.alloc(0)
+    let response = Buffer.alloc(0)
     const entryBytes = mark.length + `$${load.valueBytes}\r\n`.length + load.valueBytes + 2
     consumer.on('data', (data: Buffer) => {
-      if (data[0] === 0x2d && answer.length === 0) return failed(new Error(data.toString('latin1', 0, 200)))
-      answer = Buffer.concat([answer, data])
-      if (answer.toString('latin1', 0, 5) === '*-1\r\n') {
-        answer = Buffer.alloc(0)
+      if (data[0] === 0x2d && response.length === 0) return failed(new Error(data.toString('latin1', 0, 200)))
+      response = Buffer.concat([response, data])
+      if (response.toString('latin1', 0, 5) === '*-1\r\n') {
+        response = Buffer.alloc(0)
         return read()
       }
       // "*1 *2 $name *COUNT" and then the entries.
-      const count = Number(/^\*1\r\n\*2\r\n\$\d+\r\n[^\r]+\r\n\*(\d+)\r\n/.exec(answer.toString('latin1', 0, 200))?.[1])
+      const count = Number(
+        /^\*1\r\n\*2\r\n\$\d+\r\n[^\r]+\r\n\*(\d+)\r\n/.exec(response.toString('latin1', 0, 200))?.[1]
+      )
       if (!(count > 0)) return
       let at = 0
       for (let entry = 0; entry < count; entry++) {
-        const found = answer.indexOf(mark, at)
-        if (found < 0 || found + entryBytes > answer.length) return
-        last = answer.toString('latin1', answer.lastIndexOf('\n', found - 3) + 1, found - 2)
+        const found = response.indexOf(mark, at)
+        if (found < 0 || found + entryBytes > response.length) return
+        last = response.toString('latin1', response.lastIndexOf('\n', found - 3) + 1, found - 2)
         at = found + entryBytes
       }
-      answer = Buffer.alloc(0)
+      response = Buffer.alloc(0)
       arrived(count)
       read()
     })

@@ -22,10 +22,10 @@ export async function natsRequest (port: number, subject: string, payload: strin
     socket.once('error', reject)
     socket.on('data', bytes => {
       text += bytes.toString('latin1')
-      const answer = /MSG _INBOX\.call 1 (\d+)\r\n([^]*)/.exec(text)
-      if (answer === null || answer[2]!.length < Number(answer[1])) return
+      const response = /MSG _INBOX\.call 1 (\d+)\r\n([^]*)/.exec(text)
+      if (response === null || response[2]!.length < Number(response[1])) return
       socket.destroy()
-      resolve(answer[2]!.slice(0, Number(answer[1])))
+      resolve(response[2]!.slice(0, Number(response[1])))
     })
   })
 }

@@ -22,7 +22,7 @@ export interface GroupsCost {
 }
 
 const restMs = 1000
-const askedMax = 10_000
+const requestedMax = 10_000
 
 async function usedBytes (): Promise<number> {
   await setTimeout(restMs)
@@ -40,9 +40,9 @@ async function placeAll (slots: GroupSlots, topic: string, groups: number): Prom
   }))
   while (!slots.place(messages)) {
     // After these, few groups are left whose slot has no partition.
-    const asked = messages.filter(({ partition }) => partition === undefined).slice(0, askedMax)
+    const requested = messages.filter(({ partition }) => partition === undefined).slice(0, requestedMax)
     await Promise.all(
-      asked.map(async ({ messageGroup }) =>
+      requested.map(async ({ messageGroup }) =>
         await new Promise((resolve, reject) => slots.await(topic, messageGroup, { found: resolve, failed: reject }))
       )
     )

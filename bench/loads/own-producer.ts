@@ -29,7 +29,7 @@ export interface ProducerCost {
 const keys = 10_000
 const warmShare = 0.5
 /** In calls that have no answer yet. */
-const messagesUnderWay = 400
+const messagesInFlight = 400
 
 type Content = Omit<Parameters<Producer['send']>[0], 'topic'>
 type Send = (contents: ReadonlyArray<Content & { readonly key: string }>) => Promise<unknown>
@@ -71,7 +71,7 @@ async function run (load: ProducerLoad): Promise<ProducerCost> {
     }
   }
   const sendAll = async (end: number): Promise<void> => {
-    await Promise.all(Array.from({ length: Math.ceil(messagesUnderWay / batch) }, async () => await sendUpTo(end)))
+    await Promise.all(Array.from({ length: Math.ceil(messagesInFlight / batch) }, async () => await sendUpTo(end)))
   }
   const warm = Math.ceil(messages * warmShare)
   await sendAll(warm)

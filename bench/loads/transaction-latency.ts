@@ -23,7 +23,7 @@ export interface TransactionLatencyLoad {
 }
 
 const controlFlag = 0x20
-const answerMsMax = 30_000
+const responseTimeoutMsMax = 30_000
 
 /** @throws when a transaction fails, or does not reach the consumer within half a minute */
 export async function transactionLatency (
@@ -35,15 +35,15 @@ export async function transactionLatency (
   let offset = 0
   /** Resolves with the next read that brings messages. */
   const arrival = async (): Promise<void> => {
-    const deadline = performance.now() + answerMsMax
+    const deadline = performance.now() + responseTimeoutMsMax
     for (let isThere = false; !isThere;) {
       if (performance.now() > deadline) {
-        throw new Error(`a committed transaction is not readable after ${answerMsMax} ms`)
+        throw new Error(`a committed transaction is not readable after ${responseTimeoutMsMax} ms`)
       }
-      const answer = await fetcher.fetch(
+      const response = await fetcher.fetch(
         fetchRequest(load.topic, [{ partition: 0, offset }], 2 ** 20, 500, 'committed')
       )
-      forRecords(answer, (_, records) => {
+      forRecords(response, (_, records) => {
         offset = walkBatches(records, offset, at => {
           isThere ||= (records.readInt16BE(at + batchField.attributes) & controlFlag) === 0
         })

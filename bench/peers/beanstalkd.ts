@@ -14,8 +14,8 @@ const fileBytes = 64 << 20
 export async function answersJobs (port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1', () => socket.write('stats\r\n'))
   try {
-    const [answer] = await once(socket, 'data') as [Buffer]
-    return answer.toString('latin1', 0, 3) === 'OK '
+    const [response] = await once(socket, 'data') as [Buffer]
+    return response.toString('latin1', 0, 3) === 'OK '
   } finally {
     socket.destroy()
   }

@@ -18,7 +18,7 @@ export interface IsolatedPeer {
 
 export async function startIsolated (
   { name, program, args, env, port }: IsolatedPeer,
-  answers: (port: number) => Promise<boolean>
+  responses: (port: number) => Promise<boolean>
 ): Promise<Subject> {
   const dataDir = dataFolder(name)
   rmSync(dataDir, { recursive: true, force: true })
@@ -32,6 +32,6 @@ export async function startIsolated (
     args: ['-i', ...variables, program, ...args],
     cwd: dataDir,
     logFile: `${dataDir}.log`
-  }, async () => await answers(port))
+  }, async () => await responses(port))
   return { name, port, server, stop: async signal => await server.stop(signal) }
 }

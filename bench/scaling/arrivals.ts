@@ -8,7 +8,7 @@
  * ```
  */
 import { Heap, type HeapItem } from '../../src/base/collections/heap.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Costs } from './costs.ts'
 
 export interface Arrivals {
@@ -50,17 +50,17 @@ interface Event extends HeapItem {
 
 export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
   const { addresses, connectionsPerThread, partitionsPerThread, roundTripUs, requestsPerThread, seed } = arrivals
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const threads = Array.from({ length: arrivals.threads }, (): Thread => ({ inbox: [], isAwake: false }))
   const events = new Heap<Event>()
-  let [nowUs, cpuUs, answered, planned] = [0, 0, 0, 0]
+  let [nowUs, cpuUs, responded, planned] = [0, 0, 0, 0]
 
   const after = (us: number, happen: () => void): void =>
     events.add({ id: planned++, rank: nowUs + us, place: 0, happen })
 
   function sendNext (connection: Connection): void {
     connection.step = 'read'
-    after(-roundTripUs * Math.log(1 - chance.next()), () => deliver(connection.edge, connection))
+    after(-roundTripUs * Math.log(1 - random.next()), () => deliver(connection.edge, connection))
   }
 
   function deliver (thread: Thread, connection: Connection): void {
@@ -86,7 +86,7 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
   function passOn (thread: Thread, connection: Connection): void {
     const next = nextThread(thread, connection)
     if (next === undefined) {
-      answered++
+      responded++
       return sendNext(connection)
     }
     connection.step = next === connection.home ? 'append' : 'answer'
@@ -97,18 +97,18 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
     const partition = index % (threads.length * partitionsPerThread)
     const home = threads[partition % threads.length]!
     sendNext({
-      edge: addresses ? home : threads[Math.floor(chance.next() * threads.length)]!,
+      edge: addresses ? home : threads[Math.floor(random.next() * threads.length)]!,
       home,
       partition,
       step: 'read'
     })
   }
-  for (let event = events.first!; answered < threads.length * requestsPerThread; event = events.first!) {
+  for (let event = events.first!; responded < threads.length * requestsPerThread; event = events.first!) {
     events.remove(event)
     nowUs = event.rank
     event.happen()
   }
-  return { requestsPerSecond: answered / nowUs * 1e6, cpuUs: cpuUs / answered }
+  return { requestsPerSecond: responded / nowUs * 1e6, cpuUs: cpuUs / responded }
 }
 
 /** Undefined: the client gets its answer. */

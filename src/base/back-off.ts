@@ -1,5 +1,5 @@
 /** Exponential back-off, with or without jitter. */
-import type { Chance } from './prng.ts'
+import type { RandomSource } from './prng.ts'
 
 export interface BackOff {
   /** The delay after the first failure. */
@@ -19,7 +19,7 @@ export const jitterFraction = 0.2
  * @param failures  consecutive failures so far, from 1
  * @param random    adds jitter, so that clients that failed together do not retry together
  */
-export function backOffMs ({ firstMs, msMax, factor = 2 }: BackOff, failures: number, random?: Chance): number {
+export function backOffMs ({ firstMs, msMax, factor = 2 }: BackOff, failures: number, random?: RandomSource): number {
   // The power may overflow to Infinity, and 0 * Infinity is NaN.
   const ms = Math.min(firstMs * Math.min(factor ** (failures - 1), Number.MAX_VALUE), msMax)
   return random === undefined ? ms : Math.round(ms * (1 - jitterFraction * random.next()))

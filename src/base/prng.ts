@@ -1,6 +1,6 @@
-/** The one home of chance. `cryptoChance` for the daemon, `seededChance` for tests and simulations. */
+/** The one home of chance. `cryptoRandom` for the daemon, `seededRandom` for tests and simulations. */
 
-export interface Chance {
+export interface RandomSource {
   /** A uniform number in [0, 1). */
   next(): number
   /** A uniform uint32. */
@@ -8,13 +8,13 @@ export interface Chance {
 }
 
 /** By the global `crypto`, which costs a thread nothing before it is used. */
-export const cryptoChance: Chance = {
+export const cryptoRandom: RandomSource = {
   next: () => Math.random(),
   uint32: () => crypto.getRandomValues(new Uint32Array(1))[0]!
 }
 
 /** A small fast generator (sfc32) that gives the same numbers for the same seed on every machine. */
-export function seededChance (seed: number): Chance {
+export function seededRandom (seed: number): RandomSource {
   let a = 0x9e3779b9 | 0
   let b = 0x243f6a88 | 0
   let c = seed | 0
@@ -32,13 +32,13 @@ export function seededChance (seed: number): Chance {
 }
 
 /** A uniform whole number below 2^53. */
-export function uint53 (chance: Chance): number {
-  return chance.uint32() * 2 ** 21 + (chance.uint32() >>> 11)
+export function uint53 (random: RandomSource): number {
+  return random.uint32() * 2 ** 21 + (random.uint32() >>> 11)
 }
 
 /** A random version-4 UUID as 32 lower-case hex digits. */
-export function uuidHex (chance: Chance): string {
-  const words = [chance.uint32(), chance.uint32(), chance.uint32(), chance.uint32()]
+export function uuidHex (random: RandomSource): string {
+  const words = [random.uint32(), random.uint32(), random.uint32(), random.uint32()]
   words[1] = ((words[1]! & 0xffff0fff) | 0x4000) >>> 0
   words[2] = ((words[2]! & 0x3fffffff) | 0x80000000) >>> 0
   return words.map(word => word.toString(16).padStart(8, '0')).join('')

@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import { loggerOptions, openLog, type Logger } from '../base/logging/logger.ts'
 import { createMetrics, MetricRow, metrics } from '../base/metrics/metrics.ts'
-import { cryptoChance } from '../base/prng.ts'
+import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
@@ -139,7 +139,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     heldPorts,
     logger: log.logger,
     signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
-    onNews: hooks.onStartNews
+    onProgress: hooks.onStartNews
   })
   const init = place.then(found => reactorInit(config, threads, words, found))
   try {
@@ -247,13 +247,13 @@ interface Place {
 }
 
 /** Locks the folder, makes sure of the port, then finds the cluster. Threads that have been spawned load their modules meanwhile. */
-async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPorts, logger, signal, onNews }: {
+async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPorts, logger, signal, onProgress }: {
   threads: number
   mayMissJobs: boolean
   heldPorts: DisposableStack
   logger: Logger
   signal: AbortSignal
-  onNews: ((text: string) => void) | undefined
+  onProgress: ((text: string) => void) | undefined
 }): Promise<Place> {
   const directory = config.dataDir === 'memory' ? undefined : await openDirectory(config)
   try {
@@ -269,9 +269,9 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
       config,
       directory,
       calls: peerCalls(logger),
-      logger: withListener(logger, onNews),
+      logger: withListener(logger, onProgress),
       signal,
-      chance: cryptoChance,
+      random: cryptoRandom,
       client: advertised(config, port),
       features: featureRange
     })
@@ -370,7 +370,7 @@ function reactorInit (
     // A broker in memory has no folder, but registers as the founder of its cluster.
     directoryId: directory?.identity.directoryId ?? membership.metadataInitialVoters[0]!.directoryId,
     raftAddress: raftAddresses(config)?.address,
-    incarnation: cryptoChance.uint32(),
+    incarnation: cryptoRandom.uint32(),
     // Of a machine that went down in the middle of a run; what was synced write by write is there all the same.
     amnesia: directory !== undefined && !directory.cleanStop && !directory.sameBoot
   }
@@ -392,7 +392,7 @@ async function openDirectory (config: BrokerConfig): Promise<DataDirectory> {
     import('../disk/disk.ts')
   ])
   const disk = new RealDisk(diskQuotas(poolSize(), threadsOf(config)))
-  return await DataDirectory.open({ path: config.dataDir, disk, chance: cryptoChance, lock: true })
+  return await DataDirectory.open({ path: config.dataDir, disk, random: cryptoRandom, lock: true })
 }
 
 function threadsOf ({ threads }: BrokerConfig): number {

@@ -12,7 +12,7 @@ import { TransactionTable } from '../actors/transactions/transaction-table.ts'
 import type { Clock } from '../base/clock.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import { groupsTopic, transactionsTopic } from '../base/domain/internal-topics.ts'
-import type { Chance } from '../base/prng.ts'
+import type { RandomSource } from '../base/prng.ts'
 import { LogEntries } from '../replica/log-entries.ts'
 
 /** What the log of such a partition comes to. */
@@ -34,7 +34,7 @@ export function coordinatedEntries (holds: string | undefined): CoordinatedEntri
 }
 
 export interface ShardParts {
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly clock: Clock
   /** The network actor of this thread. */
   readonly network: ActorId
@@ -43,7 +43,7 @@ export interface ShardParts {
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { chance, clock, network }: ShardParts
+  { random, clock, network }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const wallMs = (): number => clock.wallMs()
@@ -53,7 +53,7 @@ export function openShard (
       entries,
       coordinate: (host, inheritedAtMs) => new GroupCoordinator({
         controller,
-        chance,
+        random,
         wallMs,
         inheritedAtMs,
         config: { bytesMax: partitionBytesMax },

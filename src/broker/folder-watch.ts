@@ -15,8 +15,8 @@ const checkMs = 30_000
 export function watchFolder (directory: DataDirectory | undefined, logger: Logger, onLost: () => void): () => void {
   if (directory === undefined) return () => {}
   const { path } = directory
-  let hasRoom = true
-  const look = async (): Promise<void> => {
+  let hasSpace = true
+  const check = async (): Promise<void> => {
     if (!await directory.isThere()) {
       end()
       logger.fatal(
@@ -27,14 +27,14 @@ export function watchFolder (directory: DataDirectory | undefined, logger: Logge
       return
     }
     const filled = await directory.fillReserve()
-    if (hasRoom && !filled) logger.warn({ path }, 'the disk of the data folder is nearly full')
-    hasRoom = filled
+    if (hasSpace && !filled) logger.warn({ path }, 'the disk of the data folder is nearly full')
+    hasSpace = filled
   }
-  const lookAgain = (): void => {
-    look().catch(error => logger.warn({ path, error }, 'the data folder could not be checked'))
+  const checkAgain = (): void => {
+    check().catch(error => logger.warn({ path, error }, 'the data folder could not be checked'))
   }
-  const timer = setInterval(lookAgain, checkMs).unref()
+  const timer = setInterval(checkAgain, checkMs).unref()
   const end = (): void => clearInterval(timer)
-  lookAgain()
+  checkAgain()
   return end
 }

@@ -1,6 +1,6 @@
 /** All that brokers ask each other's partitions. */
-import { foreignJobKinds } from '../actors/jobs/foreign-kinds.ts'
-import { foreignTransactionKinds } from '../actors/transactions/foreign-kinds.ts'
-import type { ForeignKinds } from '../replica/link-messages.ts'
+import { remoteJobKinds } from '../actors/jobs/foreign-kinds.ts'
+import { remoteTransactionKinds } from '../actors/transactions/foreign-kinds.ts'
+import type { RemoteKinds } from '../replica/link-messages.ts'
 
-export const foreignKinds: ForeignKinds = new Map([...foreignJobKinds, ...foreignTransactionKinds])
+export const remoteKinds: RemoteKinds = new Map([...remoteJobKinds, ...remoteTransactionKinds])

@@ -32,12 +32,12 @@ export function watchLoop (ports: LoopWatchPorts, system: ActorSystem, row: Metr
 /** The runtime counts from its own start, and its links anew when a thread is replaced: what was counted since is added. */
 function countRuntime (system: ActorSystem, row: MetricRow, before: SystemStats): SystemStats {
   const now = system.stats()
-  const add = (metric: Metric, name: 'framesSent' | 'framesWaited' | 'doorbellRings' | 'refused'): void => {
+  const add = (metric: Metric, name: 'framesSent' | 'framesWaited' | 'doorbellRings' | 'rejected'): void => {
     row.add(metric, now[name] >= before[name] ? now[name] - before[name] : now[name])
   }
   add(metrics.ringMessages, 'framesSent')
   add(metrics.ringFull, 'framesWaited')
   add(metrics.doorbellRings, 'doorbellRings')
-  add(metrics.mailboxRefusals, 'refused')
+  add(metrics.mailboxRefusals, 'rejected')
   return now
 }

@@ -65,7 +65,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   if ('damage' in opened) throw new Unstartable(`the metadata log is damaged: ${opened.damage.reason}`)
   const { entries } = opened
   assertLevel(entries.machine.state.featureLevel, registration)
-  for (const record of entries.pending()) assertFit(record, registration)
+  for (const record of entries.uncommitted()) assertFit(record, registration)
   return opened
 }
 

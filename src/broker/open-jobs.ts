@@ -24,7 +24,7 @@ export interface OpenJobsOptions {
 export function openJobs (
   {
     init,
-    ports: { clock, chance, sockets, descriptors },
+    ports: { clock, random, sockets, descriptors },
     gateway,
     metrics,
     logger,
@@ -45,7 +45,7 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: new JobsLeader(gateway, chance, logger), metrics, logger, sockets }
+    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets }
   )
   gateway.attach(server)
   return server

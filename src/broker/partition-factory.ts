@@ -4,8 +4,8 @@ import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import { TurnShare } from '../actors/pending/turn-share.ts'
-import { BelievedDate } from '../actors/timing-wheel/believed-date.ts'
-import { JoinRoom } from '../actors/partition/join-room.ts'
+import { GuardedDate } from '../actors/timing-wheel/believed-date.ts'
+import { JoinCapacity } from '../actors/partition/join-room.ts'
 import { Partition, type PartitionMetrics } from '../actors/partition/partition.ts'
 import type { PartitionConfig } from '../actors/partition/messages.ts'
 import { PartitionState } from '../actors/partition/partition-state.ts'
@@ -23,7 +23,7 @@ import {
 import { partitionConfig } from './partition-config.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
-import type { Chance } from '../base/prng.ts'
+import type { RandomSource } from '../base/prng.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { LostLeaders } from './log-lines/lost-leaders.ts'
 import type { Effect } from '../base/effect.ts'
@@ -54,7 +54,7 @@ const jobLimits = jobLimitsOf(heapBytesMax())
 export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly context: ThreadContext<ReactorInit>
   readonly clock: Clock
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly descriptors: Descriptors | undefined
   readonly logs: ReactorLogs
   readonly replicas: ReplicaFactory
@@ -68,7 +68,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
 
 export class PartitionFactory {
   /** The date by which pending messages are due on this thread. */
-  readonly date: BelievedDate
+  readonly date: GuardedDate
   readonly #options: PartitionFactoryOptions
   readonly #open = new Map<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
@@ -76,7 +76,7 @@ export class PartitionFactory {
   readonly #stalls: StallWatch
   /** Of deliveries. */
   readonly #share: TurnShare
-  readonly #joinRoom: JoinRoom
+  readonly #joinCapacity: JoinCapacity
   /** That run now. */
   #count = 0
   /** Partitions that are being opened. */
@@ -84,11 +84,11 @@ export class PartitionFactory {
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
-    this.date = new BelievedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
+    this.date = new GuardedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
     this.#retention = new RetentionReport(options)
     this.#stalls = new StallWatch(options.logger)
     this.#share = new TurnShare(() => options.context.system.turn)
-    this.#joinRoom = new JoinRoom(joinBytesMax)
+    this.#joinCapacity = new JoinCapacity(joinBytesMax)
   }
 
   /** Updates the metrics that are measured and not counted. */
@@ -189,9 +189,9 @@ export class PartitionFactory {
       )
       await notes.write('surely')
     }
-    if (await notes.isAstray()) {
+    if (await notes.isDiverged()) {
       await logs.giveUp(topicId, partition)
-      await notes.removeAstray()
+      await notes.removeDiverged()
     }
     let derived = derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
@@ -254,11 +254,11 @@ export class PartitionFactory {
         featureLevel: this.#options.featureLevel,
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),
-        dateDoubt: now => this.date.doubt(now),
+        clockJump: now => this.date.unconfirmedJump(now),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         share: this.#share,
         leaders: networkId(context.thread),
-        joinRoom: this.#joinRoom
+        joinCapacity: this.#joinCapacity
       })
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
     scans.add(`${topic}-${partition}`, opened.log)
@@ -336,12 +336,12 @@ export class PartitionFactory {
           { topic, partition, producerId, epoch },
           'aborted a transaction: its coordinator no longer knows how it ended'
         ),
-      refusingTransactions: (open, aborted) =>
+      rejectingTransactions: (open, aborted) =>
         logger.error(
           { topic, partition, open, aborted },
           'partition refuses new transactions: too many are open or were aborted'
         ),
-      refusing: (reason, error) => {
+      rejecting: (reason, error) => {
         row.add(metrics.refusingPartitions)
         logger.error({ topic, partition, reason, error }, 'partition refuses writes; reads still work')
       },

@@ -4,7 +4,7 @@
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
-import { cryptoChance, type Chance } from '../base/prng.ts'
+import { cryptoRandom, type RandomSource } from '../base/prng.ts'
 import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
@@ -28,7 +28,7 @@ export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) =>
 
 export interface ReactorPorts {
   readonly clock: Clock
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly disk: Disk
   /** Whether other threads see the same disk: they can then make the large scans. */
   readonly diskIsShared: boolean
@@ -64,7 +64,7 @@ export function nodePorts (
   let last = performance.eventLoopUtilization()
   return {
     clock,
-    chance: cryptoChance,
+    random: cryptoRandom,
     disk: config.dataDir === 'memory'
       ? new MemoryDisk(clock)
       : new RealDisk(diskQuotas(init.poolSize, threads), descriptors),

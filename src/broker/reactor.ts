@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { Controller } from '../actors/controller/controller.ts'
-import type { JoinAsked } from '../actors/controller/rejoin.ts'
+import type { JoinAttempted } from '../actors/controller/rejoin.ts'
 import type { BrokerLeft, BrokerRegistration } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import { controllerTiming, metadataGroupKey, metadataTopicId } from '../actors/controller/options.ts'
@@ -28,7 +28,7 @@ import { ReadThrottle } from '../log/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
-import { foreignKinds } from './foreign-kinds.ts'
+import { remoteKinds } from './foreign-kinds.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
@@ -176,7 +176,7 @@ class Reactor {
     this.#replicas = new ReplicaFactory({
       init,
       thread,
-      chance: ports.chance,
+      random: ports.random,
       reader: this.#reader,
       throttle: this.#throttle,
       metrics: this.#metrics,
@@ -186,7 +186,7 @@ class Reactor {
     this.#partitions = new PartitionFactory({
       context,
       clock,
-      chance: ports.chance,
+      random: ports.random,
       descriptors,
       logs: this.#logs,
       replicas: this.#replicas,
@@ -228,7 +228,7 @@ class Reactor {
           await this.#openPeers(listen, context),
         groups: async () => (this.#groups = new GroupsInMemory({
           controller: controllerId(this.#context.threads),
-          chance: this.#ports.chance,
+          random: this.#ports.random,
           wallMs: () => clock.wallMs(),
           warn: (fields, text) => this.#logger.warn(fields, text)
         })),
@@ -255,12 +255,12 @@ class Reactor {
 
   // ---- edge
 
-  #makeNetwork ({ self, life }: ActorContext): Actor {
+  #makeNetwork ({ self, incarnation }: ActorContext): Actor {
     const { init, system, thread, threads } = this.#context
     const config = this.#config
     const gateway = this.#gateway = new Gateway({
       self,
-      life,
+      incarnation,
       controller: controllerId(threads),
       groups: groupsId(threads),
       links: peersId(threads, thread),
@@ -413,13 +413,13 @@ class Reactor {
       listen,
       discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers }, me),
       readJoin: readJoinRequest,
-      foreignKinds,
+      remoteKinds,
       limits: peerLimits(this.#config.messageMaxBytes)
     }, {
       self,
       runtime: system,
       transport: this.#ports.transport,
-      chance: this.#ports.chance,
+      random: this.#ports.random,
       metrics: this.#metrics,
       logger: this.#logger
     })
@@ -486,11 +486,11 @@ class Reactor {
         : peers => ({
           run: post => {
             comeBack({ config, membership, request: registration, calls: this.#ports.calls }, peers)
-              .catch((): CameBack => ({ peers: [], refusal: undefined }))
-              .then(back => post<JoinAsked>({ kind: 'join-asked', ...back }))
+              .catch((): CameBack => ({ peers: [], rejection: undefined }))
+              .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
           }
         }),
-      chance: this.#ports.chance,
+      random: this.#ports.random,
       defaultPartitions: config.numPartitions,
       defaultReplicas: config.defaultReplicationFactor,
       controllerVoters: config.controllerVoters,

@@ -7,7 +7,7 @@ import type { BrokerConfig } from '../base/config/config.ts'
 import type { RaftGroupKey, MemberId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
-import type { Chance } from '../base/prng.ts'
+import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { AmnesiaNote, AmnesiaNotes } from '../replica/amnesia-notes.ts'
 import type { ReadThrottle } from '../log/read-throttle.ts'
@@ -26,7 +26,7 @@ const inflightMessagesMax = 2
 export interface ReplicasOptions {
   readonly init: ReactorInit
   readonly thread: ThreadIndex
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly reader: SegmentReader
   /** For reads of followers that lag; undefined: they are not slowed. */
   readonly throttle: ReadThrottle | undefined
@@ -53,16 +53,16 @@ export class ReplicaFactory {
 
   /**
    * @param loss       what is noted of the log here: that it is not what it was, see {@link Raft}
-   * @param meant      who is to be in the group, as the controller means it
+   * @param intendedMembers      who is to be in the group, as the controller means it
    */
   make (
     group: RaftGroupKey,
     log: Log,
     state: ReplicaState,
     { amnesia, notes }: { amnesia: AmnesiaNote | undefined, notes: AmnesiaNotes },
-    meant: readonly MemberId[] = []
+    intendedMembers: readonly MemberId[] = []
   ): Replica {
-    const { init, thread, chance, reader, throttle, metrics: row, logger } = this.#options
+    const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
     return new Replica({
       log,
       state,
@@ -70,7 +70,7 @@ export class ReplicaFactory {
       self: init.membership.member,
       votes: votesId(init.threads),
       peers: peersId(init.threads, thread),
-      chance,
+      random,
       timing: this.#timing,
       limits: this.#limits,
       // A broker that comes back can do nothing before it knows the metadata.
@@ -89,7 +89,7 @@ export class ReplicaFactory {
           )
         }
       },
-      meant,
+      intendedMembers,
       alwaysSynced: group === metadataGroupKey,
       amnesia: amnesia ?? (init.amnesia && log.config.flush !== 'always' ? 'maybe' : undefined),
       notes,

@@ -11,7 +11,9 @@ export const stalledChecksMin = 15
 export const loadBytesPerCheck = 32 << 20
 
 export interface Service {
-  readonly replica: Pick<Replica, 'role'> & { readonly log: Pick<Replica['log'], 'logEndOffset' | 'bytes' | 'refusal'> }
+  readonly replica: Pick<Replica, 'role'> & {
+    readonly log: Pick<Replica['log'], 'logEndOffset' | 'bytes' | 'rejection'>
+  }
   readonly topic: string
   readonly partition: number
   /** Whether it takes requests. */
@@ -43,7 +45,7 @@ export class StallWatch {
       const appliedEnd = service.appliedEnd()
       const isServing = service.isServing()
       // A log that refuses writes is reported as that.
-      const waits = role === 'leader' && log.refusal === undefined && (!isServing || appliedEnd < log.logEndOffset)
+      const waits = role === 'leader' && log.rejection === undefined && (!isServing || appliedEnd < log.logEndOffset)
       seen.checks = waits && appliedEnd === seen.appliedEnd ? seen.checks + 1 : 0
       seen.appliedEnd = appliedEnd
       const isStalled = seen.checks >= stalledChecksMin + (isServing ? 0 : Math.floor(log.bytes / loadBytesPerCheck))

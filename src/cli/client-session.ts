@@ -11,7 +11,7 @@ import type { Cluster } from '../client/cluster/cluster.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
 
 /** Read when no --config is given, if it is there. */
-const usualConfigFile = 'configs/client.json'
+const defaultConfigFile = 'configs/client.json'
 
 export interface ClientFlags {
   readonly broker?: string[]
@@ -61,7 +61,7 @@ export function addConnectionFlags (command: Command): Command {
     )
     .option(
       '--config <file>',
-      `client configuration, JSON or YAML (default: ${usualConfigFile} if it is there)`,
+      `client configuration, JSON or YAML (default: ${defaultConfigFile} if it is there)`,
       collect
     )
     .option('--log <file>', 'append log lines of this client to a file')
@@ -94,7 +94,7 @@ export interface Session {
 export const clientConfig = (flags: ClientFlags): ClientConfig => loadConfig(flags).config
 
 function loadConfig (flags: ClientFlags): LoadedClientConfig {
-  const path = flags.config?.at(-1) ?? (existsSync(usualConfigFile) ? usualConfigFile : undefined)
+  const path = flags.config?.at(-1) ?? (existsSync(defaultConfigFile) ? defaultConfigFile : undefined)
   const { broker, log, timeout, topic, partition, message, offset, count, partitions, replicas } = flags
   return loadClient(
     {
@@ -163,11 +163,11 @@ async function openClientLog (path: string): Promise<LogOutput> {
   }
 }
 
-const usualPort = 9092
+const defaultPort = 9092
 
 export function parseBroker (address: string): { host: string, port: number } {
   const { host, port } = /^\[?(?<host>[^\]]+?)\]?(?::(?<port>\d+))?$/.exec(address)!.groups!
-  return { host: host!, port: port === undefined ? usualPort : Number(port) }
+  return { host: host!, port: port === undefined ? defaultPort : Number(port) }
 }
 
 export function requireTopic (config: ClientConfig): string {

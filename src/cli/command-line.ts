@@ -11,7 +11,7 @@ export const programName = import.meta.filename.endsWith('.ts')
 export const shellWord = (name: string): string =>
   /^[\w.:@%+-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
 
-const usualBroker = '127.0.0.1:9092'
+const defaultBroker = '127.0.0.1:9092'
 
 /**
  * Returns a command line that the user can copy.
@@ -19,5 +19,5 @@ const usualBroker = '127.0.0.1:9092'
  */
 export function commandLine (words: string, brokers: readonly string[] = []): string {
   const list = brokers.join(',')
-  return `${programName} ${words}${list === '' || list === usualBroker ? '' : ` --broker ${list}`}`
+  return `${programName} ${words}${list === '' || list === defaultBroker ? '' : ` --broker ${list}`}`
 }

@@ -22,7 +22,7 @@ export const exitCode = {
   /** No answer, or not what the command waited for, within its time. The command may succeed later. */
   timedOut: 6,
   /** The brokers do not do it: for what is there, or what the request says. */
-  refused: 7,
+  rejected: 7,
   /** Stored data is damaged. */
   damaged: 8
 } as const
@@ -74,11 +74,11 @@ function codeOf (error: unknown): number {
   if (absent.has(code)) return exitCode.notFound
   if (code === 'CORRUPT_MESSAGE') return exitCode.damaged
   // What may pass was tried again until the time was over.
-  return canRetry ? exitCode.timedOut : exitCode.refused
+  return canRetry ? exitCode.timedOut : exitCode.rejected
 }
 
 function describeError (error: unknown, place: FailurePlace | undefined): string {
-  if (place !== undefined && error instanceof BrokerError) return describeRefusal(error, place)
+  if (place !== undefined && error instanceof BrokerError) return describeRejection(error, place)
   if (place !== undefined && error instanceof ConnectionError) return describeConnection(error, place)
   return error instanceof Error ? error.message : String(error)
 }
@@ -113,7 +113,7 @@ function describeConnection ({ address, code, node }: ConnectionError, { brokers
   }`
 }
 
-function describeRefusal (error: BrokerError, { topic, brokers, timeoutMs }: FailurePlace): string {
+function describeRejection (error: BrokerError, { topic, brokers, timeoutMs }: FailurePlace): string {
   const command = (words: string): string => commandLine(words, brokers)
   switch (error.code) {
     case 'UNKNOWN_TOPIC_OR_PARTITION':

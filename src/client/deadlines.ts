@@ -8,9 +8,9 @@
  */
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
-import { cryptoChance } from '../base/prng.ts'
+import { cryptoRandom } from '../base/prng.ts'
 import { ClosedError } from './errors/connection-error.ts'
-import { tellOfRetry } from './tracing/diagnostics.ts'
+import { publishRetry } from './tracing/diagnostics.ts'
 import { RingMQError } from './errors/error.ts'
 import { sleep, startTimer } from './timers.ts'
 
@@ -35,7 +35,7 @@ export const brokerTimeoutMs = (waitMs: number): number => Math.ceil(waitMs * br
  */
 export function retryDelayMs (failures: number, deadlineMs = Infinity): number {
   const leftMs = deadlineMs - systemClock.monotonicMs()
-  return Math.min(backOffMs(retryBackOff, failures, cryptoChance), Math.max(leftMs / 2, retryBackOff.firstMs))
+  return Math.min(backOffMs(retryBackOff, failures, cryptoRandom), Math.max(leftMs / 2, retryBackOff.firstMs))
 }
 
 /** Whether a retry can still start before the deadline, a time of the monotonic clock. */
@@ -107,7 +107,7 @@ export async function retrying<T> (
       return await attempt(inTime)
     } catch (error) {
       if (!hasTimeToRetry(deadlineMs) || error instanceof ClosedError || !canRetry(error)) throw error
-      tellOfRetry(error)
+      publishRetry(error)
       inTime = inTimeFor({ failure: error, deadlineMs })
     }
     await sleep(retryDelayMs(failures, deadlineMs))

@@ -1,5 +1,5 @@
 /** Puts a client's parts together: one pool of connections and one memory of topics below all of them. */
-import { cryptoChance, uuidHex } from '../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import { Admission } from './admission.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
@@ -14,7 +14,7 @@ import { type ProducerSettings, producerSettings } from './producer/producer-opt
 import { OrderedWriter } from './ordered/ordered-writer.ts'
 import { ProducerWriter } from './producer/producer-writer.ts'
 import { OrderedWork } from './consumer/ordered-work.ts'
-import { PortionWork } from './consumer/batch-work.ts'
+import { BatchWork } from './consumer/batch-work.ts'
 import { runOutsideSpans } from './tracing/spans.ts'
 import { TopicReading, type TopicReadingOptions } from './reader/topic-reading.ts'
 import { TopicRouter } from './cluster/topic-router.ts'
@@ -40,7 +40,7 @@ export interface OpenClient {
   readonly readTopic: (options: TopicReadingOptions) => Promise<TopicReading>
 }
 
-const works = { OrderedWork, PortionWork, TransactionalWork }
+const works = { OrderedWork, BatchWork, TransactionalWork }
 
 export const openClient = (options: ClusterOptions, handlers?: Runs): OpenClient =>
   clientOn(new Cluster(options), handlers)
@@ -62,7 +62,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
     runTransactions: (options, settings = producerSettings()) =>
       new TransactionRunner(router, admission, options, settings),
     produce: settings => {
-      const { transactionalId = `producer-${uuidHex(cryptoChance)}`, transactionMs } = settings
+      const { transactionalId = `producer-${uuidHex(cryptoRandom)}`, transactionMs } = settings
       return {
         writer: new ProducerWriter(router, admission, settings, false, handlers.draining),
         transactions: new TransactionRunner(router, admission, { transactionalId, transactionMs }, settings),

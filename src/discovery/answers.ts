@@ -2,7 +2,7 @@
 import { type Founder, hostPattern, type PeerAddress } from '../base/address.ts'
 import { ErrorCode, errorName, isRetriable } from '../base/domain/error-code.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
-import type { Discovered, JoinAnswer, JoinRequest } from './peer-calls.ts'
+import type { Discovered, JoinResponse, JoinRequest } from './peer-calls.ts'
 
 const namePattern = /^[\w.-]{1,128}$/
 const idPattern = /^[\w-]{1,64}$/
@@ -39,7 +39,7 @@ export function readDiscovered (value: unknown): Discovered {
  *
  * @throws Error  it is no answer to `join`
  */
-export function readJoinAnswer (value: unknown): JoinAnswer {
+export function readJoinResponse (value: unknown): JoinResponse {
   const fields = object(value)
   if (fields.kind !== 'joined') throw malformed('kind')
   const errorCode = number(fields, 'errorCode', -1, 2 ** 15 - 1)

@@ -8,7 +8,7 @@
 import http from 'node:http'
 import { parseAddress, type HostPort } from '../base/address.ts'
 
-const answerBytesMax = 4 * 1024 * 1024
+const responseBytesMax = 4 * 1024 * 1024
 /** More brokers than any cluster has. */
 const keysMax = 10_000
 
@@ -60,13 +60,13 @@ export class EtcdClient implements EtcdPort {
   }
 
   async putOnce (key: string, value: string): Promise<string> {
-    const answer = await this.#call('kv/txn', {
+    const reply = await this.#call('kv/txn', {
       compare: [{ key: base64(key), target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
       success: [{ request_put: { key: base64(key), value: base64(value) } }],
       failure: [{ request_range: { key: base64(key) } }]
     })
-    if (answer.succeeded === true) return value
-    const [response] = array(answer.responses)
+    if (reply.succeeded === true) return value
+    const [response] = array(reply.responses)
     const there = [...keyValues(object(response?.response_range)).values()][0]
     if (there === undefined) throw new EtcdError('etcd neither wrote nor found the key', 0)
     return there
@@ -118,7 +118,7 @@ export class EtcdClient implements EtcdPort {
       const index = (first + tried) % this.#endpoints.length
       const endpoint = this.#endpoints[index]!
       try {
-        const answer = readAnswer(
+        const response = readResponse(
           await post(
             parseAddress(endpoint)!,
             `/v3/${path}`,
@@ -128,7 +128,7 @@ export class EtcdClient implements EtcdPort {
           )
         )
         this.#next = index
-        return answer
+        return response
       } catch (error) {
         const code = error instanceof EtcdError ? error.code : 0
         if (definite.has(code) || this.#closing.signal.aborted) throw error
@@ -139,13 +139,19 @@ export class EtcdClient implements EtcdPort {
   }
 }
 
-interface HttpAnswer {
+interface HttpResponse {
   readonly status: number
   readonly text: string
 }
 
 /** A connection of its own for each call: they are seconds apart. */
-function post (to: HostPort, path: string, body: string, timeoutMs: number, closing: AbortSignal): Promise<HttpAnswer> {
+function post (
+  to: HostPort,
+  path: string,
+  body: string,
+  timeoutMs: number,
+  closing: AbortSignal
+): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const late = AbortSignal.timeout(timeoutMs)
     const signal = AbortSignal.any([late, closing])
@@ -172,7 +178,7 @@ function post (to: HostPort, path: string, body: string, timeoutMs: number, clos
       let bytes = 0
       response.on('data', (part: Buffer) => {
         bytes += part.length
-        if (bytes > answerBytesMax) response.destroy(new Error('an endless answer'))
+        if (bytes > responseBytesMax) response.destroy(new Error('an endless answer'))
         else parts.push(part)
       })
       response.once('error', fail)
@@ -182,17 +188,17 @@ function post (to: HostPort, path: string, body: string, timeoutMs: number, clos
   })
 }
 
-function readAnswer ({ status, text }: HttpAnswer): Json {
-  let answer: Json
+function readResponse ({ status, text }: HttpResponse): Json {
+  let response: Json
   try {
-    answer = object(JSON.parse(text))
+    response = object(JSON.parse(text))
   } catch {
     throw new Error(`no etcd 3.4 or newer: HTTP ${status}`)
   }
-  if (status === 200 && answer.error === undefined) return answer
+  if (status === 200 && response.error === undefined) return response
   // A stream has an object in `error`: etcd 3.4 and 3.5 name the code `grpc_code` there, 3.6 `code`. Any other call has code and message in
   // the answer itself; up to 3.5 they stand beside the message as text in `error`, 3.6 has no `error`.
-  const error = typeof answer.error === 'object' ? object(answer.error) : answer
+  const error = typeof response.error === 'object' ? object(response.error) : response
   throw new EtcdError(
     String(error.message ?? error.error ?? `HTTP ${status}`),
     Number(error.code ?? error.grpc_code ?? 0)

@@ -131,11 +131,13 @@ export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clus
         }
       }
       const members = await waiting.unlessStopped(membersToAsk(record, cluster, directoryId))
-      const heard = await Promise.all(members.map(async address => await discover(newcomer, record.clusterId, address)))
-      const joined = await askToJoin(newcomer, record.clusterId, heard.filter(one => typeof one !== 'string'))
+      const results = await Promise.all(
+        members.map(async address => await discover(newcomer, record.clusterId, address))
+      )
+      const joined = await askToJoin(newcomer, record.clusterId, results.filter(one => typeof one !== 'string'))
       if (typeof joined !== 'string') return joined
       what = `cluster ${record.clusterId} to register this broker (${
-        [...heard.filter(one => typeof one === 'string'), joined].filter(reason => reason !== '').join('; ')
+        [...results.filter(one => typeof one === 'string'), joined].filter(reason => reason !== '').join('; ')
       })`
     } catch (error) {
       waiting.throwIfStopped()
@@ -163,9 +165,9 @@ async function discover (
 ): Promise<Discovered | string> {
   const at = formatAddress(address)
   try {
-    const heard = readDiscovered(await waiting.unlessStopped(calls.discover(address, timeoutMs)))
-    if (heard.clusterId === clusterId && heard.member > 0) return { ...heard, ...address }
-    return `${at}: ${heard.clusterId === undefined ? 'no member yet' : `belongs to cluster ${heard.clusterId}`}`
+    const results = readDiscovered(await waiting.unlessStopped(calls.discover(address, timeoutMs)))
+    if (results.clusterId === clusterId && results.member > 0) return { ...results, ...address }
+    return `${at}: ${results.clusterId === undefined ? 'no member yet' : `belongs to cluster ${results.clusterId}`}`
   } catch (error) {
     waiting.throwIfStopped()
     return `${at}: not reachable yet (${reasonOf(error, address)})`

@@ -46,7 +46,7 @@ export class EtcdRegistration {
   #peers: readonly PeerAddress[] = []
   /** undefined: etcd has not been asked yet. */
   #reachable: boolean | undefined
-  #foreign = false
+  #isOtherCluster = false
 
   constructor (options: RegistrationOptions) {
     this.#options = options
@@ -87,7 +87,7 @@ export class EtcdRegistration {
       const isThere = this.#written === lease && brokers.some(broker => sameRecord(broker, self))
       if (!isThere && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
       this.#written = lease
-      this.#look(brokers)
+      this.#onBrokers(brokers)
       if (this.#stop.signal.aborted) return
       if (this.#reachable !== true) logger.info({ address: formatAddress(self) }, 'registered in etcd')
       this.#reachable = true
@@ -110,15 +110,15 @@ export class EtcdRegistration {
   async #checkCluster (): Promise<void> {
     const { cluster, self, founder, logger } = this.#options
     const { clusterId } = await cluster.found(founder)
-    const foreign = clusterId !== self.clusterId
+    const isOtherCluster = clusterId !== self.clusterId
     // Running on is right: what is here was acknowledged. The next start refuses.
-    if (foreign && !this.#foreign) {
+    if (isOtherCluster && !this.#isOtherCluster) {
       logger.error(
         { cluster: self.clusterId, inEtcd: clusterId },
         'etcd holds another cluster under this cluster_name; brokers that start now will join that cluster'
       )
     }
-    this.#foreign = foreign
+    this.#isOtherCluster = isOtherCluster
   }
 
   async #renew (): Promise<Lease> {
@@ -130,7 +130,7 @@ export class EtcdRegistration {
     return (this.#lease ??= await cluster.grant(seconds))
   }
 
-  #look (brokers: readonly BrokerRecord[]): void {
+  #onBrokers (brokers: readonly BrokerRecord[]): void {
     const { self, onPeers } = this.#options
     const peers = brokers
       .filter(({ clusterId, directoryId }) => clusterId === self.clusterId && directoryId !== self.directoryId)

@@ -15,7 +15,7 @@ import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import { type Chance, uuidHex } from '../base/prng.ts'
+import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { readDiscovered } from './answers.ts'
 import type { EtcdCluster } from './etcd-cluster.ts'
@@ -23,7 +23,7 @@ import {
   aloneIn,
   clusterRecordOf,
   DiscoveryError,
-  foreignCluster,
+  clusterMismatch,
   founderOf,
   type Joined,
   joinedOf,
@@ -35,7 +35,7 @@ import type { Discovered, PeerCalls } from './peer-calls.ts'
 import { type Sleep, Waiting, within } from './waiting.ts'
 
 /** Longest wait for others to say whether they are in another cluster: a broker that has its place starts without them. */
-const lookMsMax = 1000
+const checkIntervalMsMax = 1000
 
 export type MembershipConfig = Pick<
   BrokerConfig,
@@ -57,7 +57,7 @@ export interface FindOptions {
   readonly logger: Logger
   /** Ends a wait that the operator has had enough of. */
   readonly signal: AbortSignal
-  readonly chance: Chance
+  readonly random: RandomSource
   /** Where clients are told to connect, and what this broker can do: the cluster hears it with the registration. */
   readonly client: HostPort
   readonly features: FeatureRange
@@ -74,10 +74,10 @@ export interface FindOptions {
  * @throws the reason of `signal`
  */
 export async function findMembership (options: FindOptions): Promise<Membership> {
-  const { config, directory, chance } = options
+  const { config, directory, random } = options
   const isAlone = config.discoveryType === 'memory' && config.discoveryEndpoints.length === 0
   const addresses = raftAddresses(config)
-  const directoryId = directory?.identity.directoryId ?? uuidHex(chance)
+  const directoryId = directory?.identity.directoryId ?? uuidHex(random)
   const known = directory === undefined ? undefined : joinedOf(directory.identity)
   if (addresses !== undefined) {
     // Who asks in this moment hears nothing to rely on: neither that it is fresh, nor of a member.
@@ -93,13 +93,13 @@ export async function findMembership (options: FindOptions): Promise<Membership>
       founders: []
     })
   }
-  if (directory === undefined) return aloneIn(uuidHex(chance), config.nodeId, directoryId, true)
+  if (directory === undefined) return aloneIn(uuidHex(random), config.nodeId, directoryId, true)
   if (known !== undefined) return await asBefore(options, known)
   if (addresses === undefined) {
     if (!isAlone) {
       throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
     }
-    const membership = aloneIn(uuidHex(chance), config.nodeId, directoryId, true)
+    const membership = aloneIn(uuidHex(random), config.nodeId, directoryId, true)
     await directory.identify(membership.clusterId, membership.nodeId)
     return membership
   }
@@ -122,7 +122,7 @@ export async function findMembership (options: FindOptions): Promise<Membership>
 async function reserve (calls: PeerCalls, bind: HostPort, meanwhile: Discovered): Promise<void> {
   let listening
   try {
-    listening = await calls.answer(bind, () => meanwhile)
+    listening = await calls.listen(bind, () => meanwhile)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     const where = formatAddress(bind)
@@ -170,7 +170,7 @@ function newcomer (
 async function byEtcd (options: FindOptions, newcomer: Newcomer): Promise<Joined> {
   const [{ joinByEtcd }, cluster] = await Promise.all([import('./etcd-cluster.ts'), openEtcd(options)])
   try {
-    return await joinByEtcd(newcomer, cluster, uuidHex(options.chance))
+    return await joinByEtcd(newcomer, cluster, uuidHex(options.random))
   } finally {
     cluster.close()
   }
@@ -206,31 +206,31 @@ async function asBefore (options: FindOptions, known: Joined): Promise<Membershi
     )
   }
   if (known.founders.length > 0) {
-    await look(options, known)
+    await checkCluster(options, known)
     return membershipOf(known, false)
   }
   // A broker alone that was given a raft_addr: from now on others can join its cluster.
   const opened = { ...known, founders: [founderOf(config.nodeId, directoryId, addresses.address)] }
-  await look(options, opened)
+  await checkCluster(options, opened)
   await directory!.identify(opened.clusterId, opened.nodeId, opened)
   return membershipOf(opened, false)
 }
 
 /** @throws DiscoveryError  others are in another cluster */
-async function look (options: FindOptions, known: Joined): Promise<void> {
+async function checkCluster (options: FindOptions, known: Joined): Promise<void> {
   const { config, calls } = options
   const waiting = new Waiting(options)
-  const timeoutMs = Math.min(lookMsMax, config.discoveryTimeoutMs)
+  const timeoutMs = Math.min(checkIntervalMsMax, config.discoveryTimeoutMs)
   if (config.discoveryType === 'etcd') {
     const cluster = await openEtcd({ config: { ...config, discoveryTimeoutMs: timeoutMs }, etcd: options.etcd })
     try {
-      const asked = cluster.found(clusterRecordOf(known))
-      const inTime = await waiting.unlessStopped(within(timeoutMs, asked))
-      const record = inTime ? await asked : undefined
+      const founding = cluster.found(clusterRecordOf(known))
+      const inTime = await waiting.unlessStopped(within(timeoutMs, founding))
+      const record = inTime ? await founding : undefined
       if (record === undefined) {
         options.logger.info({}, 'etcd does not answer; starting with the addresses saved in data_dir')
       } else if (record.clusterId !== known.clusterId) {
-        throw foreignCluster(known.clusterId, record.clusterId, `etcd (cluster_name ${config.clusterName})`)
+        throw clusterMismatch(known.clusterId, record.clusterId, `etcd (cluster_name ${config.clusterName})`)
       }
     } catch (error) {
       waiting.throwIfStopped()
@@ -247,13 +247,13 @@ async function look (options: FindOptions, known: Joined): Promise<void> {
   const own = formatAddress(raftAddresses(config)!.address)
   await Promise.all(
     endpointsOf(config).filter(endpoint => endpoint !== own).map(async endpoint => {
-      const answer = await waiting.unlessStopped(
+      const response = await waiting.unlessStopped(
         calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)
       ).catch(() => undefined)
       waiting.throwIfStopped()
       // One that is itself only on its way somewhere is no witness.
-      if (answer?.clusterId !== undefined && answer.member > 0 && answer.clusterId !== known.clusterId) {
-        throw foreignCluster(known.clusterId, answer.clusterId, endpoint)
+      if (response?.clusterId !== undefined && response.member > 0 && response.clusterId !== known.clusterId) {
+        throw clusterMismatch(known.clusterId, response.clusterId, endpoint)
       }
     })
   )

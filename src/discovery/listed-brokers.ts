@@ -12,7 +12,7 @@
  * Two clusters can never come of one list:
  * - The first of the list alone founds, and only after everybody else said "fresh" twice, the second time asked after the last
  *   first answer had come. So there was a moment at which nobody of the list belonged to any cluster.
- * - Who says "fresh" forgets what it was told by answers to earlier questions (`#freshAnswers`), so nobody joins another cluster
+ * - Who says "fresh" forgets what it was told by answers to earlier questions (`#freshResponses`), so nobody joins another cluster
  *   afterwards by an old word of somebody who is gone, such as the first broker before its disk was erased.
  * - Who is told of a cluster says so before anything else, in the same turn: it is never fresh and on its way into one.
  * - Who is alone in its list has nobody to ask, and listens for members that look for it. If none of them runs, it founds anew.
@@ -32,14 +32,14 @@ import type { Discovered } from './peer-calls.ts'
 const soughtMsMax = 2500
 
 /** What one of the list said; a text: why nothing. */
-type Heard = Discovered | string
+type ProbeResult = Discovered | string
 
 export class ListedBrokers {
   readonly #self: Newcomer
   readonly #endpoint: string
   readonly #others: readonly string[]
   /** How often others were told that this broker is fresh. */
-  #freshAnswers = 0
+  #freshResponses = 0
   /** The cluster that this broker was told of, by a member. */
   #found: Discovered | undefined
   /** Of the last round: who said what. */
@@ -56,32 +56,32 @@ export class ListedBrokers {
   /** Resolves when the broker has its place; it is the caller's to note it durably. @throws DiscoveryError  the list cannot be right */
   async join (): Promise<Joined> {
     const { calls, bind } = this.#self
-    const answering = await calls.answer(bind, () => this.#answer(), clusterId => {
+    const listener = await calls.listen(bind, () => this.#describeSelf(), clusterId => {
       this.#soughtBy = clusterId
     })
     try {
       return await this.#find()
     } finally {
-      await answering.close()
+      await listener.close()
     }
   }
 
   async #find (): Promise<Joined> {
     const { waiting } = this.#self
     for (;;) {
-      const heard = await this.#askAll()
-      const members = [...heard.values()].filter(isMember)
+      const results = await this.#askAll()
+      const members = [...results.values()].filter(isMember)
       // No question is under way here, so what an earlier round told can be dropped.
       if (members.length === 0) this.#found = undefined
-      const joined = members.length > 0 ? await this.#enter(members) : await this.#foundWith(heard)
+      const joined = members.length > 0 ? await this.#enter(members) : await this.#foundWith(results)
       if (typeof joined !== 'string') return joined
       await waiting.pause(joined)
     }
   }
 
-  #answer (): Discovered {
+  #describeSelf (): Discovered {
     const { nodeName, directoryId, address, endpoints } = this.#self
-    if (this.#found === undefined) this.#freshAnswers++
+    if (this.#found === undefined) this.#freshResponses++
     return {
       nodeName,
       directoryId,
@@ -94,32 +94,32 @@ export class ListedBrokers {
     }
   }
 
-  async #askAll (): Promise<Map<string, Heard>> {
-    const heard = await Promise.all(this.#others.map(async endpoint => await this.#ask(endpoint)))
-    return new Map(this.#others.map((endpoint, index) => [endpoint, heard[index]!]))
+  async #askAll (): Promise<Map<string, ProbeResult>> {
+    const results = await Promise.all(this.#others.map(async endpoint => await this.#ask(endpoint)))
+    return new Map(this.#others.map((endpoint, index) => [endpoint, results[index]!]))
   }
 
-  async #ask (endpoint: string): Promise<Heard> {
+  async #ask (endpoint: string): Promise<ProbeResult> {
     const { calls, timeoutMs, waiting } = this.#self
-    const freshBefore = this.#freshAnswers
+    const freshBefore = this.#freshResponses
     const address = parseAddress(endpoint)!
-    let answer
+    let response
     try {
-      answer = await waiting.unlessStopped(calls.discover(address, timeoutMs))
+      response = await waiting.unlessStopped(calls.discover(address, timeoutMs))
     } catch (error) {
       waiting.throwIfStopped()
       return `not reachable yet (${reasonOf(error, address)})`
     }
     try {
-      answer = readDiscovered(answer)
+      response = readDiscovered(response)
     } catch (error) {
       return `its answer is ${(error as Error).message}`
     }
-    if (!isMember(answer)) return answer
+    if (!isMember(response)) return response
     // Asked again where it was found: what it calls itself may be a name that is good only elsewhere.
-    const found = { ...answer, ...address }
+    const found = { ...response, ...address }
     // Others may have been told "fresh" since, and may rely on it: what was on its way then does not count any more.
-    if (this.#freshAnswers !== freshBefore) return 'was asked anew'
+    if (this.#freshResponses !== freshBefore) return 'was asked anew'
     this.#found ??= found
     return found
   }
@@ -128,9 +128,9 @@ export class ListedBrokers {
   async #enter (members: readonly Discovered[]): Promise<Joined | string> {
     const { directoryId, nodeName } = this.#self
     const [{ clusterId, founders }] = members as [Discovered]
-    const foreign = members.find(member => member.clusterId !== clusterId)
-    if (foreign !== undefined) {
-      const conflict = `${where(members[0]!)} belongs to ${clusterId}, ${where(foreign)} to ${foreign.clusterId}`
+    const outsider = members.find(member => member.clusterId !== clusterId)
+    if (outsider !== undefined) {
+      const conflict = `${where(members[0]!)} belongs to ${clusterId}, ${where(outsider)} to ${outsider.clusterId}`
       // The first time one of them may have been lost since it answered. If both say so again, there was a moment with both.
       if (conflict === this.#conflict) {
         throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
@@ -154,8 +154,8 @@ export class ListedBrokers {
   }
 
   /** Founds the cluster, if it is this broker's part and all others are there and fresh. @returns what it waits for */
-  async #foundWith (heard: ReadonlyMap<string, Heard>): Promise<Joined | string> {
-    const brokers = this.#checked(heard)
+  async #foundWith (results: ReadonlyMap<string, ProbeResult>): Promise<Joined | string> {
+    const brokers = this.#checked(results)
     if (typeof brokers === 'string') return brokers
     const [first] = this.#self.endpoints
     if (first !== this.#endpoint) return `${first} to found the cluster: all ${brokers.length} brokers are there`
@@ -189,13 +189,13 @@ export class ListedBrokers {
    *
    * @throws DiscoveryError  waiting would not help
    */
-  #checked (heard: ReadonlyMap<string, Heard>): FoundingBroker[] | string {
+  #checked (results: ReadonlyMap<string, ProbeResult>): FoundingBroker[] | string {
     const { endpoints, nodeName, directoryId } = this.#self
     const brokers: FoundingBroker[] = []
     const silent = new Map<string, string[]>()
     const isListed = endpoints.includes(this.#endpoint)
     if (isListed) brokers.push({ endpoint: this.#endpoint, nodeName, directoryId })
-    for (const [endpoint, one] of heard) {
+    for (const [endpoint, one] of results) {
       if (typeof one === 'string') {
         silent.set(one, [...silent.get(one) ?? [], endpoint])
         continue
@@ -232,6 +232,6 @@ export class ListedBrokers {
   }
 }
 
-const isMember = (heard: Heard): heard is Discovered =>
-  typeof heard !== 'string' && heard.clusterId !== undefined && heard.member > 0
+const isMember = (results: ProbeResult): results is Discovered =>
+  typeof results !== 'string' && results.clusterId !== undefined && results.member > 0
 const where = (address: HostPort): string => formatAddress(address)

@@ -33,7 +33,7 @@ export class DiscoveryError extends Error {
 }
 
 /** Another cluster was found where the broker's own should be. Never a reason to change sides: the data here belongs to the other. */
-export function foreignCluster (ours: string, theirs: string, where: string): DiscoveryError {
+export function clusterMismatch (ours: string, theirs: string, where: string): DiscoveryError {
   return new DiscoveryError(
     `data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: give the broker the data_dir or the discovery.endpoints of one cluster`
   )

@@ -4,7 +4,7 @@ import { formatAddress, type HostPort, isWildcard, parseAddress } from '../base/
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
-import { readJoinAnswer } from './answers.ts'
+import { readJoinResponse } from './answers.ts'
 import { DiscoveryError, type Joined, sortedEndpoints } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'
 import type { Waiting } from './waiting.ts'
@@ -52,24 +52,24 @@ export async function askToJoin (
 ): Promise<Joined | string> {
   const { calls, request, timeoutMs, waiting } = newcomer
   const reasons: string[] = []
-  for (const asked of members) {
-    const at = formatAddress(asked)
-    let answer
+  for (const address of members) {
+    const at = formatAddress(address)
+    let response
     try {
-      answer = readJoinAnswer(await waiting.unlessStopped(calls.join(asked, request, timeoutMs)))
+      response = readJoinResponse(await waiting.unlessStopped(calls.join(address, request, timeoutMs)))
     } catch (error) {
       waiting.throwIfStopped()
-      reasons.push(`${at}: ${reasonOf(error, asked)}`)
+      reasons.push(`${at}: ${reasonOf(error, address)}`)
       continue
     }
-    if (answer.kind === 'later' || answer.kind === 'taken') reasons.push(`${at}: ${answer.reason}`)
-    else if (answer.kind === 'refused') {
-      throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${answer.reason}`)
+    if (response.kind === 'later' || response.kind === 'taken') reasons.push(`${at}: ${response.reason}`)
+    else if (response.kind === 'refused') {
+      throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${response.reason}`)
     } // What was heard of that address was of somebody before it: to be looked at anew.
-    else if (answer.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${answer.clusterId}`)
+    else if (response.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${response.clusterId}`)
     else {
-      const { nodeId, member, peers } = answer
-      return { clusterId, nodeId: nodeId as NodeId, member: member as MemberId, founders: asked.founders, peers }
+      const { nodeId, member, peers } = response
+      return { clusterId, nodeId: nodeId as NodeId, member: member as MemberId, founders: address.founders, peers }
     }
   }
   return reasons.join('; ')

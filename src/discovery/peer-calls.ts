@@ -1,6 +1,6 @@
 /**
  * What brokers say to each other before they are a cluster, and the port to whoever carries it. Both bodies travel as
- * MessagePack: what comes back is `unknown` until {@link readDiscovered} and {@link readJoinAnswer} have looked at it.
+ * MessagePack: what comes back is `unknown` until {@link readDiscovered} and {@link readJoinResponse} have looked at it.
  */
 import type { BrokerRegistration } from '../actors/controller/messages.ts'
 import type { Founder, HostPort, PeerAddress } from '../base/address.ts'
@@ -24,7 +24,7 @@ export interface Discovered extends HostPort {
 export type JoinRequest = BrokerRegistration
 
 /** What the controller said, through the member that was asked. */
-export type JoinAnswer =
+export type JoinResponse =
   {
     readonly kind: 'registered'
     readonly clusterId: string
@@ -45,15 +45,15 @@ export interface PeerCalls {
   /** As {@link discover}. */
   join(to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
   /**
-   * Listens on `raft_addr` for `discover` alone, before the reactor threads take the port over. `sought` hears of members that
+   * Listens on `raft_addr` for `discover` alone, before the reactor threads take the port over. `onSought` hears of members that
    * try to reach one of theirs there, and of which cluster they are.
    *
    * @throws the system's error when the port cannot be bound
    */
-  answer(at: HostPort, discovered: () => Discovered, sought?: (clusterId: string) => void): Promise<Answering>
+  listen(at: HostPort, discovered: () => Discovered, onSought?: (clusterId: string) => void): Promise<DiscoveryListener>
 }
 
-export interface Answering {
+export interface DiscoveryListener {
   /** Resolves when the port is free again. */
   close(): Promise<void>
 }

@@ -5,10 +5,10 @@
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
-import { readDiscovered, readJoinAnswer } from './answers.ts'
+import { readDiscovered, readJoinResponse } from './answers.ts'
 import type { Membership } from './membership.ts'
 import { endpointsOf } from './newcomer.ts'
-import type { JoinAnswer, JoinRequest, PeerCalls } from './peer-calls.ts'
+import type { JoinResponse, JoinRequest, PeerCalls } from './peer-calls.ts'
 
 export interface ComeBackOptions {
   readonly config: Pick<BrokerConfig, 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'>
@@ -22,34 +22,34 @@ export interface CameBack {
   /** Where everybody is, by the controller's word; none: nobody could say. */
   readonly peers: readonly PeerAddress[]
   /** Why the place is not this broker's any more, in words; undefined: nobody has said that. */
-  readonly refusal: string | undefined
+  readonly rejection: string | undefined
 }
 
 /** Asks all at once, as each of them learns by that where this broker is. Never throws: who cannot be asked says nothing. */
 export async function comeBack (options: ComeBackOptions, peers: readonly PeerAddress[]): Promise<CameBack> {
   const { membership: { clusterId, member } } = options
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     (await addressesToAsk(options, peers)).map(async address => await ask(options, address))
   )
-  for (const answer of answers) {
-    if (answer?.kind === 'registered' && answer.clusterId === clusterId && answer.member === member) {
-      return { peers: answer.peers, refusal: undefined }
+  for (const response of responses) {
+    if (response?.kind === 'registered' && response.clusterId === clusterId && response.member === member) {
+      return { peers: response.peers, rejection: undefined }
     }
   }
-  const no = answers.find(answer => answer?.kind === 'taken' || answer?.kind === 'refused')
-  return { peers: [], refusal: no !== undefined && 'reason' in no ? no.reason : undefined }
+  const no = responses.find(response => response?.kind === 'taken' || response?.kind === 'refused')
+  return { peers: [], rejection: no !== undefined && 'reason' in no ? no.reason : undefined }
 }
 
 async function ask (
   { calls, request, config, membership }: ComeBackOptions,
   address: HostPort
-): Promise<JoinAnswer | undefined> {
+): Promise<JoinResponse | undefined> {
   try {
     // The address may be another cluster's by now, which would take this broker in, or refuse it by its name.
     if (readDiscovered(await calls.discover(address, config.discoveryTimeoutMs)).clusterId !== membership.clusterId) {
       return undefined
     }
-    return readJoinAnswer(await calls.join(address, request, config.discoveryTimeoutMs))
+    return readJoinResponse(await calls.join(address, request, config.discoveryTimeoutMs))
   } catch {
     return undefined
   }

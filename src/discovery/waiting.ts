@@ -6,7 +6,7 @@ import { setTimeout as sleepFor } from 'node:timers/promises'
 import { backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import type { Chance } from '../base/prng.ts'
+import type { RandomSource } from '../base/prng.ts'
 
 const pauseBackOff = { firstMs: 100, msMax: 1000, factor: 1.5 }
 /** Another reason is told after this time, the same one again after that. */
@@ -17,7 +17,7 @@ export type Sleep = (ms: number, signal: AbortSignal) => Promise<unknown>
 
 export interface WaitingOptions {
   readonly logger: Logger
-  readonly chance: Chance
+  readonly random: RandomSource
   /** Ends the waiting, with its reason. */
   readonly signal: AbortSignal
   readonly sleep?: Sleep
@@ -26,22 +26,22 @@ export interface WaitingOptions {
 
 export class Waiting {
   readonly #logger: Logger
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #signal: AbortSignal
   readonly #sleep: Sleep
   readonly #clock: Pick<Clock, 'monotonicMs'>
   /** Consecutive pauses for the same reason. */
   #pauses = 0
   #last = ''
-  #said = ''
-  #saidAt = 0
+  #lastReported = ''
+  #reportedAt = 0
 
   constructor (
-    { logger, chance, signal, sleep = (ms, signal) => sleepFor(ms, undefined, { signal }), clock = systemClock }:
+    { logger, random, signal, sleep = (ms, signal) => sleepFor(ms, undefined, { signal }), clock = systemClock }:
       WaitingOptions
   ) {
     this.#logger = logger
-    this.#chance = chance
+    this.#random = random
     this.#signal = signal
     this.#sleep = sleep
     this.#clock = clock
@@ -52,13 +52,13 @@ export class Waiting {
     this.#pauses = what === this.#last ? this.#pauses + 1 : 1
     this.#last = what
     const now = this.#clock.monotonicMs()
-    if (this.#said === '' || now - this.#saidAt >= (what === this.#said ? repeatMs : changedMs)) {
+    if (this.#lastReported === '' || now - this.#reportedAt >= (what === this.#lastReported ? repeatMs : changedMs)) {
       this.#logger.info({}, `waiting for ${what}`)
-      this.#said = what
-      this.#saidAt = now
+      this.#lastReported = what
+      this.#reportedAt = now
     }
     // Brokers that were started together do not ask together.
-    const ms = exactlyMs ?? backOffMs(pauseBackOff, this.#pauses) * (0.5 + this.#chance.next())
+    const ms = exactlyMs ?? backOffMs(pauseBackOff, this.#pauses) * (0.5 + this.#random.next())
     await this.unlessStopped(this.#sleep(ms, this.#signal))
   }
 

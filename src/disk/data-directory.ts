@@ -12,7 +12,7 @@
  */
 import { join } from 'node:path'
 import { assert } from '../base/assert.ts'
-import { type Chance, uuidHex } from '../base/prng.ts'
+import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { Founder, PeerAddress } from '../base/address.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
@@ -53,7 +53,7 @@ export type ClusterPlace = Pick<DirectoryIdentity, 'founders' | 'peers'> & { rea
 export interface DataDirectoryOptions {
   readonly path: string
   readonly disk: Disk
-  readonly chance: Chance
+  readonly random: RandomSource
   /** False for a disk in memory, which nobody else can see. */
   readonly lock: boolean
   /** In place of what the system says of this boot. */
@@ -103,7 +103,7 @@ export class DataDirectory {
    * @throws Error  the folder cannot be written to, or its identity file is damaged
    */
   static async open (options: DataDirectoryOptions): Promise<DataDirectory> {
-    const { path, disk, chance } = options
+    const { path, disk, random } = options
     const meta = join(path, 'meta')
     const locked = await makeAndLock(options)
     try {
@@ -116,7 +116,7 @@ export class DataDirectory {
       else if (await disk.stat(identityPath) !== undefined) {
         throw new Error(`${identityPath} is damaged: restore it, or start with an empty data_dir`)
       } else {
-        identity = identityOf({ directoryId: uuidHex(chance) })
+        identity = identityOf({ directoryId: uuidHex(random) })
         await writeChecked(disk, identityPath, formatVersion, encode(identity))
         await disk.syncFolder(path)
       }

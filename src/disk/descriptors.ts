@@ -12,7 +12,7 @@ import fs from 'node:fs'
 
 const keptMax = 1024
 /** A broker with a lower limit may reach it in ordinary use. */
-const comfortable = 4096
+const recommendedLimit = 4096
 
 export class Descriptors {
   /** The limit; Infinity if the platform does not tell it. */
@@ -60,6 +60,6 @@ export class Descriptors {
   }
 
   get isLow (): boolean {
-    return this.max < comfortable
+    return this.max < recommendedLimit
   }
 }

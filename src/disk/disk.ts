@@ -205,7 +205,7 @@ class RealFile implements DiskFile, IoJob {
    * missing (Windows) or does not flush the cache of the disk (macOS).
    */
   #syncsApart = process.platform !== 'linux'
-  #underWay = 0
+  #inFlight = 0
   #whenIdle: (() => void) | undefined
   #parts: readonly Uint8Array[] = []
   #position = 0
@@ -243,7 +243,7 @@ class RealFile implements DiskFile, IoJob {
     this.#left = lengthOf(parts)
     this.#sync = sync
     this.#done = done
-    this.#underWay++
+    this.#inFlight++
     this.quotas.syncs.run(this)
   }
 
@@ -293,7 +293,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   read (into: Uint8Array, position: number, done: DiskDone): void {
-    this.#underWay++
+    this.#inFlight++
     this.quotas.reads.run(new ReadJob(this, into, position, done))
   }
 
@@ -308,7 +308,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   sync (done: DiskDone): void {
-    this.#underWay++
+    this.#inFlight++
     this.quotas.syncs.run({
       start: () => {
         fs.fdatasync(this.fd, error => {
@@ -330,7 +330,7 @@ class RealFile implements DiskFile, IoJob {
   /** One operation is over: its slot goes to the next, and a close that waits for the last one goes on. */
   endOf (quota: IoQuota): void {
     quota.release()
-    if (--this.#underWay === 0) this.#whenIdle?.()
+    if (--this.#inFlight === 0) this.#whenIdle?.()
   }
 
   /** Once, whoever asks again: by then the descriptors' numbers may be other files'. */
@@ -340,7 +340,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   async #close (): Promise<void> {
-    if (this.#underWay > 0) {
+    if (this.#inFlight > 0) {
       await new Promise<void>(resolve => {
         this.#whenIdle = resolve
       })

@@ -23,9 +23,9 @@ export interface JobToPut extends PutOptions {
   readonly body: string | Uint8Array
 }
 
-const usualPriority = 1024
+const defaultPriority = 1024
 const priorityMax = 2 ** 32 - 1
-const usualTtrMs = 60_000
+const defaultTtrMs = 60_000
 /** Ten years: longer ones are mistakes. */
 const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
@@ -48,9 +48,9 @@ export function newJob ({ topic, body, priority, delay, ttr, uniqueId }: JobToPu
   return {
     topic: checkedTopic(topic),
     body: bytes,
-    priority: checkedPriority(priority) ?? usualPriority,
+    priority: checkedPriority(priority) ?? defaultPriority,
     delayMs: checkedDuration('delay', delay, 0) ?? 0,
-    ttrMs: checkedDuration('ttr', ttr, 1) ?? usualTtrMs,
+    ttrMs: checkedDuration('ttr', ttr, 1) ?? defaultTtrMs,
     uniqueId: checkedUniqueId(uniqueId)
   }
 }

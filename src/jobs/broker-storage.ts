@@ -101,7 +101,9 @@ export class BrokerStorage implements JobStorage {
         end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;
       ) end++
       const put = toPut.slice(start, end)
-      ids.push(...(await this.#ask(async client => await client.put(put), { full: fullErrors })).map(({ id }) => id))
+      ids.push(
+        ...(await this.#request(async client => await client.put(put), { full: fullErrors })).map(({ id }) => id)
+      )
       start = end
     }
     return ids
@@ -113,7 +115,7 @@ export class BrokerStorage implements JobStorage {
     const wait = waiting === undefined ? {} : { waitMs: Infinity, signal: waiting }
     const options = { limit: count, token: numberOf(token), ...wait }
     const waits = waiting !== undefined
-    return (await this.#ask(async client => await client.reserve(tubes, options), { waits })).map(stored)
+    return (await this.#request(async client => await client.reserve(tubes, options), { waits })).map(stored)
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
@@ -129,16 +131,18 @@ export class BrokerStorage implements JobStorage {
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
-    const job = await this.#ask(async client => await client.find(id))
+    const job = await this.#request(async client => await client.find(id))
     return job === undefined ? undefined : seen(job)
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return (await this.#ask(async client => await client.first(tubeOf(topic), state, count))).map(seen)
+    return (await this.#request(async client => await client.first(tubeOf(topic), state, count))).map(seen)
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
-    const tubes = await this.#ask(async client => await client.tubes(topic === undefined ? undefined : tubeOf(topic)))
+    const tubes = await this.#request(async client =>
+      await client.tubes(topic === undefined ? undefined : tubeOf(topic))
+    )
     const counts = tubes.map(({ name, delayed, ready, reserved, buried }) =>
       [name, { delayed, ready, reserved, buried }] as const
     )
@@ -170,15 +174,15 @@ export class BrokerStorage implements JobStorage {
     )
   }
 
-  async #ask<T> (ask: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
+  async #request<T> (request: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
     // What was asked for before is done before.
     this.#sendFinishing()
-    return await this.#client(ask, options)
+    return await this.#client(request, options)
   }
 
-  async #client<T> (ask: (client: JobClient) => Promise<T>, { full, waits = false }: CallOptions = {}): Promise<T> {
+  async #client<T> (request: (client: JobClient) => Promise<T>, { full, waits = false }: CallOptions = {}): Promise<T> {
     if (this.#jobs === undefined) throw new ClosedError()
-    const call = ask(this.#jobs)
+    const call = request(this.#jobs)
     if (!waits) this.#calls.add(call)
     try {
       return await call

@@ -13,7 +13,7 @@ import { RingMQError } from '../client/errors/error.ts'
 interface Call<Kind> {
   readonly kind: Kind
   readonly key: unknown
-  readonly askedMs: number
+  readonly requestedMs: number
   readonly run: () => Promise<void>
   readonly reject: (error: unknown) => void
 }
@@ -23,7 +23,7 @@ export class CallRounds<Kind extends string> {
   readonly #silentMsMax: number
   readonly #calls: Array<Call<Kind>> = []
   #isRunning = false
-  #answeredMs = 0
+  #respondedMs = 0
 
   /**
    * @param roundCallsMax  how many calls of a kind run at once; a round has one kind only
@@ -37,15 +37,15 @@ export class CallRounds<Kind extends string> {
   /** Runs a call after those that were asked for before. @param key  calls with the same one never run at once */
   async run<T> (kind: Kind, run: () => Promise<T>, key: unknown = {}): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const answer = (result: T): void => {
-      this.#answeredMs = systemClock.monotonicMs()
+    const respond = (result: T): void => {
+      this.#respondedMs = systemClock.monotonicMs()
       resolve(result)
     }
     this.#calls.push({
       kind,
       key,
-      askedMs: systemClock.monotonicMs(),
-      run: async () => await run().then(answer, reject),
+      requestedMs: systemClock.monotonicMs(),
+      run: async () => await run().then(respond, reject),
       reject
     })
     if (!this.#isRunning) {
@@ -58,7 +58,7 @@ export class CallRounds<Kind extends string> {
 
   async #runAll (): Promise<void> {
     // The time until now was that of a blocked event loop, and no silence of the database.
-    this.#answeredMs = systemClock.monotonicMs()
+    this.#respondedMs = systemClock.monotonicMs()
     while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
     this.#isRunning = false
   }
@@ -74,8 +74,8 @@ export class CallRounds<Kind extends string> {
     return this.#calls.splice(0, keys.size)
   }
 
-  async #start ({ askedMs, run, reject }: Call<Kind>): Promise<void> {
-    if (systemClock.monotonicMs() < Math.max(askedMs, this.#answeredMs) + this.#silentMsMax) await run()
+  async #start ({ requestedMs, run, reject }: Call<Kind>): Promise<void> {
+    if (systemClock.monotonicMs() < Math.max(requestedMs, this.#respondedMs) + this.#silentMsMax) await run()
     else reject(new RingMQError('UNAVAILABLE', 'the calls before this one got no answer', { canRetry: true }))
   }
 }

@@ -73,7 +73,7 @@ export const accessTo = (queue: JobQueue): QueueAccess => accesses.get(queue)!
 const putOptionNames = ['priority', 'delay', 'ttr', 'uniqueId'] as const satisfies ReadonlyArray<keyof PutOptions>
 const batchJobsMax = 10_000
 const reservedAtOnceMax = 1000
-const usualStopMs = 10_000
+const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
@@ -113,7 +113,7 @@ export class JobQueue {
     if (typeof this.#storage.claim !== 'function') {
       throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
     }
-    this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#giveBack(job))
+    this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#releaseJob(job))
     accesses.set(this, {
       held: this.#held,
       releases: this.#releases,
@@ -151,8 +151,8 @@ export class JobQueue {
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
     // The default of a later call, such as that of `await using`, must not shorten the stop.
-    const usualMs = this.#lifecycle.state === 'running' ? usualStopMs : Infinity
-    await untilStopped(this, this.#lifecycle.close(checkedDuration('timeout', options.timeout, 0) ?? usualMs))
+    const defaultMs = this.#lifecycle.state === 'running' ? defaultStopMs : Infinity
+    await untilStopped(this, this.#lifecycle.close(checkedDuration('timeout', options.timeout, 0) ?? defaultMs))
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -380,7 +380,7 @@ export class JobQueue {
   }
 
   /** Returns a job that has no worker any more. If that fails, the job comes back after its TTR. */
-  #giveBack (job: Job, outcome = givenBack): void {
+  #releaseJob (job: Job, outcome = givenBack): void {
     this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
   }
 
@@ -410,9 +410,9 @@ export class JobQueue {
   }
 
   /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
-  async #call<T> (ask: () => Promise<T>, bytes = 0): Promise<T> {
+  async #call<T> (request: () => Promise<T>, bytes = 0): Promise<T> {
     if (this.#isClosed || this.#held.isIdle) this.#checkOpen()
-    return await this.#calls.run(ask, bytes)
+    return await this.#calls.run(request, bytes)
   }
 
   async #open (): Promise<void> {
@@ -454,7 +454,7 @@ export class JobQueue {
       await within(reactMsMax, this.#held.idle())
       // A job that was reserved by hand keeps its reservation: its worker may go on, also in another process.
       for (const { job, hasHandler, outcome } of this.#held.all()) {
-        if (hasHandler || outcome !== undefined) this.#giveBack(job, outcome)
+        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
       }
     }
     // A claim that is still in flight may bring jobs, which are given back, too.

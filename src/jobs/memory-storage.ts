@@ -49,7 +49,7 @@ interface Topic {
   readonly byUniqueId: Map<string, Row>
 }
 
-const usualBytesMax = 256 * 1024 ** 2
+const defaultBytesMax = 256 * 1024 ** 2
 /** Of a job without its body: measured, rounded up. */
 const rowBytes = 300
 const uniqueIdBytes = 100
@@ -67,7 +67,7 @@ export class MemoryStorage implements JobStorage {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MemoryStorageOptions = {}) {
     checkOptions(options, ['bytesMax', 'clock'])
-    const { bytesMax = usualBytesMax, clock = systemClock } = options
+    const { bytesMax = defaultBytesMax, clock = systemClock } = options
     this.#bytesMax = checkedBytes(bytesMax)
     this.#clock = clock
   }

@@ -19,7 +19,7 @@ import {
 /** The server takes no writes, as after a change of the primary. */
 const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
 /** The server has refused the statement, which had no effect and may succeed later. */
-const refusals: ReadonlySet<number> = new Set([
+const rejectionCodes: ReadonlySet<number> = new Set([
   1205,
   1213, // a lock that another transaction had for too long, a deadlock
   1062, // another program has put a job with the same unique id at this moment
@@ -32,7 +32,7 @@ const passingErrors: ReadonlySet<number> = new Set([
   1053,
   1927,
   4031, // the server stops, or ends this connection
-  ...refusals
+  ...rejectionCodes
 ])
 /** The disk, and the space that tables may take. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
@@ -55,7 +55,7 @@ export class MySQLDatabase {
   async open (): Promise<void> {
     this.#mysql2 = await loadMySQL2()
     try {
-      const [row] = await this.#ask(async session => await session.rows('SELECT VERSION() AS version'), 0)
+      const [row] = await this.#request(async session => await session.rows('SELECT VERSION() AS version'), 0)
       const version = String(row!['version'])
       const [major = 0, minor = 0] = version.split('.').map(Number)
       const isNew = /mariadb/i.test(version) ? major > 10 || (major === 10 && minor >= 6) : major >= 8
@@ -78,12 +78,12 @@ export class MySQLDatabase {
   }
 
   async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
-    return await this.#ask(async session => await session.rows(sql, values))
+    return await this.#request(async session => await session.rows(sql, values))
   }
 
   /** Runs a single statement that changes something. */
   async run (sql: string, values: readonly Value[] = []): Promise<Result> {
-    return await this.#ask(async (session, onCommit) => {
+    return await this.#request(async (session, onCommit) => {
       onCommit()
       return await session.run(sql, values)
     })
@@ -91,12 +91,12 @@ export class MySQLDatabase {
 
   /** The same with a single attempt. */
   async runOnce (sql: string): Promise<Result> {
-    return await this.#ask(async session => await session.run(sql), 0)
+    return await this.#request(async session => await session.run(sql), 0)
   }
 
   /** Commits what the work does, or does it again from the beginning: it must have no other effects. */
   async transact<T> (work: (session: Session) => Promise<T>): Promise<T> {
-    return await this.#ask(async (session, onCommit) => {
+    return await this.#request(async (session, onCommit) => {
       await session.run('START TRANSACTION')
       const result = await work(session)
       onCommit()
@@ -106,7 +106,7 @@ export class MySQLDatabase {
   }
 
   /** @param work  calls `onCommit` before it sends what cannot be taken back */
-  async #ask<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
+  async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
     let isUndone = true
     return await retrying(retryMs, async inTime => {
       isUndone = true
@@ -116,7 +116,7 @@ export class MySQLDatabase {
             isUndone = false
           }), inTime)
       } catch (error) {
-        isUndone ||= refusals.has(errnoOf(error))
+        isUndone ||= rejectionCodes.has(errnoOf(error))
         throw failure(error)
       }
     }, error => isUndone && isRetriable(error))

@@ -39,7 +39,7 @@ export interface MySQLStorageOptions {
   readonly timeout?: Duration | undefined
 }
 
-const usualConnections = 10
+const defaultConnections = 10
 const isTimed = "state IN ('delayed', 'reserved')"
 /** Other workers may take the jobs of several topics between the look at them and the claim. */
 const claimTriesMax = 5
@@ -79,7 +79,7 @@ export class MySQLStorage implements JobStorage {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
     checkOptions(options, ['url', 'prefix', 'connectionLimit', 'ssl', 'timeout'])
-    const { url, prefix = 'ringmq', connectionLimit = usualConnections, ssl } = options ?? {}
+    const { url, prefix = 'ringmq', connectionLimit = defaultConnections, ssl } = options ?? {}
     if (typeof url !== 'string' || !/^mysql:\/\/[^/]+\/./.test(url) || parsedUrl(url) === undefined) {
       throw invalidArgument(
         'url',

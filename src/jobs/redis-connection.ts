@@ -162,8 +162,8 @@ export class RedisConnection {
 
   /** Makes a new client, and sends the requests that wait. */
   async #connect (msMax: number): Promise<void> {
-    const { promise: refused, reject: refuse } = Promise.withResolvers<never>()
-    refused.catch(() => {})
+    const { promise: failed, reject: fail } = Promise.withResolvers<never>()
+    failed.catch(() => {})
     try {
       const client = this.#client = this.#newClient()
       const note = (error: Error & { readonly lastNodeError?: Error }): void => {
@@ -173,17 +173,17 @@ export class RedisConnection {
       client.on('error', error => {
         note(error)
         // When the server refuses to select the database, ioredis goes on in database 0.
-        refuse(this.#problem)
+        fail(this.#problem)
       })
       client.on('close', () => {
-        refuse(this.#ended())
+        fail(this.#ended())
         if (client === this.#client) this.#drop(this.#ended())
       })
       for (const [name, lua] of Object.entries(scripts)) {
         client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
       }
       const silence = new Error(`no response within ${msMax} ms of connecting`)
-      await beforeDeadline(Promise.race([refused, client.connect()]), systemClock.monotonicMs() + msMax, silence)
+      await beforeDeadline(Promise.race([failed, client.connect()]), systemClock.monotonicMs() + msMax, silence)
       if (client !== this.#client) throw this.#ended()
       this.#nodes = client.nodes?.().map(({ options: { host, port } }) => ({ host, port })) ?? []
       this.#problem = undefined

@@ -62,8 +62,8 @@ export class RedisStorage implements JobStorage {
   async open (): Promise<void> {
     this.#connection = await RedisConnection.open(this.#options)
     try {
-      const info = await this.#ask(async client => await client.info('server')) +
-        await this.#ask(async client => await client.info('memory'))
+      const info = await this.#request(async client => await client.info('server')) +
+        await this.#request(async client => await client.info('memory'))
       const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
       if (Number.parseInt(version) < versionMin) {
         throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
@@ -86,7 +86,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    const last = await this.#ask(async client => await client.incrby(`${this.#prefix}:ids`, jobs.length))
+    const last = await this.#request(async client => await client.incrby(`${this.#prefix}:ids`, jobs.length))
     const ids = jobs.map((_, index) => last - jobs.length + 1 + index)
     await Promise.all([...Map.groupBy(jobs.keys(), index => jobs[index]!.topic)].map(async ([topic, indexes]) => {
       const words = indexes.flatMap(index => {
@@ -95,7 +95,7 @@ export class RedisStorage implements JobStorage {
       })
       const [found] = await Promise.all([
         this.#run('put', topic, words),
-        this.#ask(async client => await client.sadd(this.#topicsKey, topic))
+        this.#request(async client => await client.sadd(this.#topicsKey, topic))
       ])
       for (const [i, index] of indexes.entries()) ids[index] = Number((found as Buffer[])[i])
     }))
@@ -139,7 +139,7 @@ export class RedisStorage implements JobStorage {
     const topics = await this.#topics()
     const isThere = await Promise.all(
       topics.map(async topic =>
-        await this.#ask(async client => await client.hexists(this.#key(topic, 'jobs'), textOf(id)))
+        await this.#request(async client => await client.hexists(this.#key(topic, 'jobs'), textOf(id)))
       )
     )
     const topic = topics[isThere.indexOf(1)]
@@ -149,7 +149,7 @@ export class RedisStorage implements JobStorage {
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
     return await this.#see(
       topic,
-      await this.#ask(async client => await client.zrange(this.#key(topic, state), 0, count - 1))
+      await this.#request(async client => await client.zrange(this.#key(topic, state), 0, count - 1))
     )
   }
 
@@ -172,13 +172,13 @@ export class RedisStorage implements JobStorage {
   }
 
   async #topics (): Promise<string[]> {
-    return await this.#ask(async client => await client.smembers(this.#topicsKey))
+    return await this.#request(async client => await client.smembers(this.#topicsKey))
   }
 
   async #countsOf (topic: string): Promise<JobCounts> {
     const counts = await Promise.all(
       states.map(async state =>
-        [state, await this.#ask(async client => await client.zcard(this.#key(topic, state)))] as const
+        [state, await this.#request(async client => await client.zcard(this.#key(topic, state)))] as const
       )
     )
     return Object.fromEntries(counts) as Record<JobState, number>
@@ -186,9 +186,9 @@ export class RedisStorage implements JobStorage {
 
   /** Takes an empty topic out of the list. Somebody may put a job there just now, so it looks again afterwards. */
   async #forget (topic: string): Promise<void> {
-    await this.#ask(async client => await client.srem(this.#topicsKey, topic))
+    await this.#request(async client => await client.srem(this.#topicsKey, topic))
     if (Object.values(await this.#countsOf(topic)).every(count => count === 0)) return
-    await this.#ask(async client => await client.sadd(this.#topicsKey, topic))
+    await this.#request(async client => await client.sadd(this.#topicsKey, topic))
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
@@ -201,7 +201,7 @@ export class RedisStorage implements JobStorage {
     count: number
   ): Promise<ReadonlyArray<readonly [topic: string, count: number]>> {
     const found = await Promise.all(topics.map(async topic => {
-      const words = await this.#ask(async client =>
+      const words = await this.#request(async client =>
         await client.zrange(this.#key(topic, 'ready'), 0, count - 1, 'WITHSCORES')
       )
       return Array.from({ length: words.length / 2 }, (_, index) => ({
@@ -226,14 +226,14 @@ export class RedisStorage implements JobStorage {
   async #run (name: keyof typeof scripts, topic: string, words: readonly Argument[]): Promise<unknown> {
     const keys = keyNames.map(name => this.#key(topic, name))
     // ioredis makes a method of each script, and one that returns bytes as they are.
-    return await this.#ask(async client =>
+    return await this.#request(async client =>
       await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[
         `${name}Buffer`
       ]!(...keys, ...words)
     )
   }
 
-  async #ask<T> (command: (client: Commands) => Promise<T>): Promise<T> {
+  async #request<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     return await this.#connection!.run(command)
   }
 }

@@ -1,7 +1,7 @@
 /** Keeps a job reserved for a task, tells the handler when it must end, and stores the job's outcome. */
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
-import { cryptoChance } from '../base/prng.ts'
+import { cryptoRandom } from '../base/prng.ts'
 import { startDeadline } from '../client/deadlines.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { sleep, startTimer } from '../client/timers.ts'
@@ -92,7 +92,7 @@ export class Reservation {
         // The earlier request has probably had its effect. A queue that has closed has given the job back.
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
         if (!canRetry || this.#isCut) throw error
-        await sleep(backOffMs(this.#backOff, failures, cryptoChance))
+        await sleep(backOffMs(this.#backOff, failures, cryptoRandom))
         if (this.#isOver) throw error
       }
     }
@@ -124,8 +124,8 @@ export class Reservation {
     this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
   }
 
-  /** @param askedMs  the storage may have begun the TTR this early, however late its response was read */
-  #renew (askedMs: number): void {
+  /** @param requestedMs  the storage may have begun the TTR this early, however late its response was read */
+  #renew (requestedMs: number): void {
     const { id, ttrMs } = this.job
     const nowMs = systemClock.monotonicMs()
     this.#cancelDeadline()
@@ -133,7 +133,7 @@ export class Reservation {
     this.#cancelDeadline = startDeadline(this.#deadlineMs, () => {
       this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`))
     })
-    this.#touchIn(Math.max(0, Math.floor(askedMs + ttrMs * touchFraction - nowMs)), 0)
+    this.#touchIn(Math.max(0, Math.floor(requestedMs + ttrMs * touchFraction - nowMs)), 0)
   }
 
   #touchIn (ms: number, failures: number): void {
@@ -141,15 +141,15 @@ export class Reservation {
   }
 
   async #touch (failures: number): Promise<void> {
-    const askedMs = systemClock.monotonicMs()
+    const requestedMs = systemClock.monotonicMs()
     try {
       // A handler that has finished its job by itself may go on until its timeout.
       if (!this.#isFinished) await this.#queue.touch(this.job)
-      if (!this.#isOver) this.#renew(askedMs)
+      if (!this.#isOver) this.#renew(requestedMs)
     } catch (error) {
       if (this.#isOver) return
       if ((error as RingMQError).code === 'NOT_RESERVED' && this.#hold.outcome === undefined) this.#lose(error)
-      else this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoChance), failures + 1)
+      else this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoRandom), failures + 1)
     }
   }
 

@@ -8,7 +8,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { expandHome, homeWarning } from '../base/config/home-path.ts'
-import { cryptoChance } from '../base/prng.ts'
+import { cryptoRandom } from '../base/prng.ts'
 import type { Duration, Size } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { sleep } from '../client/timers.ts'
@@ -41,7 +41,7 @@ export interface SQLiteStorageOptions {
   readonly clock?: Clock | undefined
 }
 
-const usualBytesMax = 16 * 1024 ** 3
+const defaultBytesMax = 16 * 1024 ** 3
 const hasDeadline = "state IN ('delayed', 'reserved')"
 /** Another process writes: this one waits without blocking its event loop. */
 const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
@@ -82,7 +82,7 @@ export class SQLiteStorage implements JobStorage {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
     checkOptions(options, ['path', 'flush', 'bytesMax', 'timeout', 'clock'])
-    const { path, flush = 'always', bytesMax = usualBytesMax, clock = systemClock } = options ?? {}
+    const { path, flush = 'always', bytesMax = defaultBytesMax, clock = systemClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
     const warning = homeWarning(path)
@@ -308,15 +308,15 @@ export class SQLiteStorage implements JobStorage {
   /** Runs calls in the transaction that has begun. One that fails, such as a put on a full disk, fails alone. */
   async #runTogether (calls: readonly Call[]): Promise<void> {
     try {
-      const answers = calls.map(answerOf)
+      const settlers = calls.map(settlerOf)
       this.#database!.exec('COMMIT')
-      for (const answer of answers) answer()
+      for (const settle of settlers) settle()
     } catch (error) {
       // SQLite ends some transactions by itself, as when the disk is full.
       if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
       this.#latestMs = Infinity
       // After other errors, such as a failed sync, the commit may still take effect.
-      if (!isRefusal(error)) throw error
+      if (!isRejection(error)) throw error
       if (calls.length === 1) return calls[0]!.reject(failure(error, this.#path))
       for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
         await this.#whenFree('BEGIN IMMEDIATE')
@@ -335,13 +335,13 @@ export class SQLiteStorage implements JobStorage {
       } catch (error) {
         if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > endMs) throw error
       }
-      await sleep(backOffMs(busyBackOff, failures, cryptoChance))
+      await sleep(backOffMs(busyBackOff, failures, cryptoRandom))
     }
   }
 }
 
 /** Runs a call. What it refuses by itself, before it changes anything, concerns no other call. @returns what tells the caller */
-function answerOf ({ run, resolve, reject }: Call): () => void {
+function settlerOf ({ run, resolve, reject }: Call): () => void {
   try {
     const result = run()
     return () => resolve(result)
@@ -357,7 +357,7 @@ const sqliteTooBig = 18
 const sqliteConstraint = 19
 /** The upper bits tell details. */
 const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
-const isRefusal = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
+const isRejection = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
 
 function failure (error: unknown, path: string): RingMQError {
   if (error instanceof RingMQError) return error

@@ -1,6 +1,6 @@
 /** Jobs as values with a handler, for programs that do not want to reserve and finish them by hand. */
 import { type BackOff, backOffMs, jitterFraction } from '../base/back-off.ts'
-import { cryptoChance } from '../base/prng.ts'
+import { cryptoRandom } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { guarded } from '../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
@@ -76,7 +76,7 @@ const optionNames = [
   'timeout',
   'onError'
 ] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
-const usualRetries = 3
+const defaultRetries = 3
 const backOffMsMax = 3_600_000
 /** Between attempts to reserve while the storage fails. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
@@ -116,7 +116,7 @@ export class Task<T> {
   constructor (queue: JobQueue, options: TaskOptions<T>) {
     if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
     checkOptions(options, optionNames)
-    const { topic, handler, serializer = json, concurrency = 1, retries = usualRetries, onError = print } = options ??
+    const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onError = print } = options ??
       {}
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
@@ -128,7 +128,7 @@ export class Task<T> {
     this.#serializer = serializer as Serializer<T>
     this.#concurrency = checkedCount('concurrency', concurrency, 1000)
     this.#retries = checkedRetries('retries', retries)
-    this.#crashRetries = checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, usualRetries))
+    this.#crashRetries = checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries))
     // Jitter only shortens a delay, and a job must wait for at least `backOff`, such as the window of a rate limit.
     const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
     this.#backOff = { firstMs, msMax: backOffMsMax }
@@ -188,7 +188,7 @@ export class Task<T> {
         failures = 0
       } catch (error) {
         this.#tell(error, undefined)
-        await sleep(backOffMs(outageBackOff, ++failures, cryptoChance), this.#stopping)
+        await sleep(backOffMs(outageBackOff, ++failures, cryptoRandom), this.#stopping)
       }
     }
   }
@@ -263,7 +263,7 @@ export class Task<T> {
       else this.#tell(error, job)
       if (reservation.isCut) return givenBack
       const failures = stored.attempts - (stored.crashes ?? 0)
-      if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoChance) }
+      if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoRandom) }
       if (reservation.hasHung) this.#tell(neverFinished(job.id, job.attempts), job)
       return { to: 'buried' }
     } finally {

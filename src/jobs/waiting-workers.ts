@@ -12,7 +12,7 @@
  * A wait that ends while a claim is in flight for it ends with the response, and with the job if there is one. After an
  * abort or a stop it waits only briefly for that response, and jobs that arrive later are given back.
  */
-import { cryptoChance, uuidHex } from '../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { startTimer } from '../client/timers.ts'
@@ -38,7 +38,7 @@ interface Worker {
   /** Set as soon as the wait is over. */
   end: (() => void) | undefined
   /** True from the beginning, so that each call asks the storage at least once, however short its time is. */
-  isAskedFor: boolean
+  isRequested: boolean
   /** Set after an abort or a stop: cancels the timer that ends the wait without a response. */
   cancelLeaving: (() => void) | undefined
 }
@@ -47,8 +47,8 @@ interface Line {
   readonly name: string
   readonly workers: Set<Worker>
   cancelTimer: (() => void) | undefined
-  asking: Promise<void> | undefined
-  mustAskAgain: boolean
+  inFlight: Promise<void> | undefined
+  mustRetry: boolean
   /** Ends the claim that waits. */
   waking: AbortController | undefined
 }
@@ -56,7 +56,7 @@ interface Line {
 const workersMax = 10_000
 const claimJobsMax = 1000
 /** How soon a job is seen that another process has put. */
-const lookAgainMs = 200
+const pollMs = 200
 /** Why a claim is ended. Without a reason, each abort makes an error with a stack. */
 const changed = 'other workers wait by now'
 
@@ -64,17 +64,17 @@ export class WaitingWorkers {
   readonly #storage: JobStorage
   readonly #onReserved: (job: Job) => void
   /** Gets each reserved job whose worker has left. */
-  readonly #giveBack: (job: Job) => void
+  readonly #release: (job: Job) => void
   readonly #lines = new Map<string, Line>()
   readonly #turns = new EventLoopTurns()
   #count = 0
-  readonly #life = uuidHex(cryptoChance)
+  readonly #instanceId = uuidHex(cryptoRandom)
   #claims = 0
 
-  constructor (storage: JobStorage, onReserved: (job: Job) => void, giveBack: (job: Job) => void) {
+  constructor (storage: JobStorage, onReserved: (job: Job) => void, release: (job: Job) => void) {
     this.#storage = storage
     this.#onReserved = onReserved
-    this.#giveBack = giveBack
+    this.#release = release
   }
 
   /**
@@ -99,7 +99,7 @@ export class WaitingWorkers {
       resolve,
       reject,
       end: undefined,
-      isAskedFor: true,
+      isRequested: true,
       cancelLeaving: undefined
     }
     const line = this.#lineOf(group)
@@ -129,7 +129,7 @@ export class WaitingWorkers {
   async endAll (): Promise<void> {
     const lines = [...this.#lines.values()]
     for (const line of lines) for (const worker of line.workers) this.#leave(line, worker, () => worker.resolve([]))
-    await Promise.all(lines.map(async line => await line.asking))
+    await Promise.all(lines.map(async line => await line.inFlight))
   }
 
   #lineOf (group: string): Line {
@@ -142,8 +142,8 @@ export class WaitingWorkers {
           name,
           workers: new Set(),
           cancelTimer: undefined,
-          asking: undefined,
-          mustAskAgain: false,
+          inFlight: undefined,
+          mustRetry: false,
           waking: undefined
         }
       )
@@ -152,14 +152,14 @@ export class WaitingWorkers {
   }
 
   #wake (line: Line): void {
-    line.mustAskAgain = true
+    line.mustRetry = true
     line.waking?.abort(changed)
-    if (line.workers.size > 0) line.asking ??= this.#ask(line)
+    if (line.workers.size > 0) line.inFlight ??= this.#request(line)
   }
 
   #end (line: Line, worker: Worker, end: () => void): void {
     worker.end ??= end
-    if (worker.isAskedFor) line.waking?.abort(changed)
+    if (worker.isRequested) line.waking?.abort(changed)
     else this.#remove(line, worker, worker.end)
   }
 
@@ -177,22 +177,22 @@ export class WaitingWorkers {
     settle()
   }
 
-  async #ask (line: Line): Promise<void> {
+  async #request (line: Line): Promise<void> {
     const { canWait, isShared } = this.#storage
     line.cancelTimer?.()
     let waitMs = Infinity
-    while (line.workers.size > 0 && (line.mustAskAgain || waitMs === 0)) {
+    while (line.workers.size > 0 && (line.mustRetry || waitMs === 0)) {
       // A storage in memory responds without I/O, so a backlog would keep the event loop from turning.
       if (this.#turns.isDue()) {
         await this.#turns.next()
         continue
       }
-      line.mustAskAgain = false
+      line.mustRetry = false
       waitMs = await this.#round(line)
     }
-    line.asking = undefined
+    line.inFlight = undefined
     if (canWait === true) this.#lines.delete(line.name)
-    const sleepMs = Math.min(waitMs, isShared ? lookAgainMs : Infinity)
+    const sleepMs = Math.min(waitMs, isShared ? pollMs : Infinity)
     if (line.workers.size > 0 && sleepMs < Infinity) {
       line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
     }
@@ -210,15 +210,15 @@ export class WaitingWorkers {
     }
     const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
     // A storage that fails here fails the claims, too, and their workers learn why.
-    const sweeping = this.#storage.sweep(topics).catch(() => lookAgainMs)
+    const sweeping = this.#storage.sweep(topics).catch(() => pollMs)
     const claims = groups.map(async workers => await this.#claimFor(line, workers))
     return Math.min(await sweeping, ...await Promise.all(claims))
   }
 
   /** @returns milliseconds until the first of the reservations can end, of which the sweep before it knew nothing */
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
-    for (const worker of workers) worker.isAskedFor = true
-    const token = `${this.#life}-${++this.#claims}`
+    for (const worker of workers) worker.isRequested = true
+    const token = `${this.#instanceId}-${++this.#claims}`
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
       const found =
@@ -226,7 +226,7 @@ export class WaitingWorkers {
           job => ({ ...job, token })
         )
       const mayHaveMore = found.length === claimJobsMax
-      if (mayHaveMore) line.mustAskAgain = true
+      if (mayHaveMore) line.mustRetry = true
       for (const job of found) this.#onReserved(job)
       let given = 0
       for (const worker of workers) {
@@ -234,11 +234,11 @@ export class WaitingWorkers {
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
         else if (!mayHaveMore) {
-          worker.isAskedFor = false
+          worker.isRequested = false
           if (worker.end !== undefined) this.#remove(line, worker, worker.end)
         }
       }
-      for (const job of found.slice(given)) this.#giveBack(job)
+      for (const job of found.slice(given)) this.#release(job)
       return Math.min(Infinity, ...found.map(job => job.ttrMs))
     } catch (error) {
       for (const worker of workers) {

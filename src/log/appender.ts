@@ -27,8 +27,8 @@ export class Appender implements BlockHolder {
   #last: Block | undefined
   #blocks = 0
   /** The first block with bytes not yet written, and where they begin in it. */
-  #pending: Block | undefined
-  #pendingAt = 0
+  #unwritten: Block | undefined
+  #unwrittenAt = 0
   /** The last block of the group being written, and how much of it belongs to the group. */
   #groupLast: Block | undefined
   #groupUsed = 0
@@ -51,8 +51,8 @@ export class Appender implements BlockHolder {
     this.#pool = pool
   }
 
-  get hasPending (): boolean {
-    return this.#pending !== undefined
+  get hasUnwritten (): boolean {
+    return this.#unwritten !== undefined
   }
 
   /** A group was taken, and it is not said yet how that ended. */
@@ -61,13 +61,13 @@ export class Appender implements BlockHolder {
   }
 
   /** Base of the segment that the next group belongs to. */
-  get pendingSegmentBase (): number {
-    return this.#pending!.segmentBase
+  get unwrittenSegmentBase (): number {
+    return this.#unwritten!.segmentBase
   }
 
   /** Where the next group begins in its segment's file. */
-  get pendingPosition (): number {
-    return this.#pending!.position + this.#pendingAt
+  get unwrittenPosition (): number {
+    return this.#unwritten!.position + this.#unwrittenAt
   }
 
   /** Copies the batch to the end, stamped with its offset and term. `position` is where it will stand in the segment's file. */
@@ -81,22 +81,22 @@ export class Appender implements BlockHolder {
   ): void {
     let block = this.#last
     const bytes = batch.length
-    let room = block === undefined || block.segmentBase !== segmentBase ? 0 : block.bytes.length - block.used
-    if (room < bytes && (room < batchHeaderBytes || bytes <= this.#pool.blockBytes >> 2)) {
+    let freeBytes = block === undefined || block.segmentBase !== segmentBase ? 0 : block.bytes.length - block.used
+    if (freeBytes < bytes && (freeBytes < batchHeaderBytes || bytes <= this.#pool.blockBytes >> 2)) {
       block = this.#addBlock(segmentBase, position)
-      room = block.bytes.length
+      freeBytes = block.bytes.length
     } else if (block!.retired) this.#pool.pin(block!)
     const at = block!.used
-    if (this.#pending === undefined) {
-      this.#pending = block
-      this.#pendingAt = at
+    if (this.#unwritten === undefined) {
+      this.#unwritten = block
+      this.#unwrittenAt = at
     }
     if (block!.firstAt < 0) {
       block!.firstAt = at
       block!.firstOffset = baseOffset
     }
     if (isHidden(batch, 0)) block!.hasHidden = true
-    if (bytes <= room) {
+    if (bytes <= freeBytes) {
       block!.bytes.set(batch, at)
       block!.used = at + bytes
     } else this.#appendSpread(block!, batch, segmentBase)
@@ -114,13 +114,13 @@ export class Appender implements BlockHolder {
    * ends inside a block where a batch does that is spread over several.
    */
   takeGroup (): Uint8Array[] {
-    assert(this.#pending !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
+    assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
     const parts = this.#parts
     parts.length = 0
-    let block: Block | undefined = this.#pending
+    let block: Block | undefined = this.#unwritten
     const segmentBase = block.segmentBase
     let bytes = 0
-    for (let from = this.#pendingAt; block !== undefined && block.segmentBase === segmentBase; from = 0) {
+    for (let from = this.#unwrittenAt; block !== undefined && block.segmentBase === segmentBase; from = 0) {
       const isFull = bytes >= groupBytesMax - this.#pool.blockBytes && block.firstAt >= 0
       const end = isFull ? block.firstAt : block.used
       if (end > from) {
@@ -141,18 +141,18 @@ export class Appender implements BlockHolder {
   groupDone (): void {
     const last = this.#groupLast!
     this.#groupLast = undefined
-    let block = this.#pending!
+    let block = this.#unwritten!
     while (block !== last) {
       this.#pool.retire(block)
       block = block.next!
     }
     if (last.used > this.#groupUsed) {
-      this.#pending = last
-      this.#pendingAt = this.#groupUsed
+      this.#unwritten = last
+      this.#unwrittenAt = this.#groupUsed
     } else {
       this.#pool.retire(last)
-      this.#pending = last.next
-      this.#pendingAt = 0
+      this.#unwritten = last.next
+      this.#unwrittenAt = 0
     }
     while (this.#blocks > tailBlocksMax && this.#first!.retired && this.#first !== this.#last) {
       const oldest = this.#first!
@@ -176,7 +176,7 @@ export class Appender implements BlockHolder {
     }
     this.#first =
       this.#last =
-      this.#pending =
+      this.#unwritten =
       this.#hintBlock =
       this.#gatherBlock =
         undefined

@@ -57,7 +57,7 @@ export class GroupWriter {
   /** Takes what is pending of `segment` and writes it; posts one 'log-written'. `sync`: when it is on disk. */
   write (segment: Segment, sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
     this.#post = post
-    const position = this.#appender.pendingPosition
+    const position = this.#appender.unwrittenPosition
     const parts = this.#appender.takeGroup()
     const { groupEndOffset, groupEndPosition } = this.#appender
     this.end = {

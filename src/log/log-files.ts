@@ -146,7 +146,7 @@ export class LogFiles {
     return first === 0 ? segments : segments.slice(first)
   }
 
-  get hasNews (): boolean {
+  get hasChanges (): boolean {
     return !sameState(this.state(), this.#checkpoints.saved)
   }
 

@@ -5,38 +5,38 @@ import { exclusiveJobs, type JobName, type LogJobDone } from './log-message.ts'
 export type Work = () => Promise<unknown>
 
 export class LogJobs {
-  readonly #underWay = new Map<JobName, Promise<void>>()
+  readonly #inFlight = new Map<JobName, Promise<void>>()
 
-  get areUnderWay (): boolean {
-    return this.#underWay.size > 0
+  get areInFlight (): boolean {
+    return this.#inFlight.size > 0
   }
 
   /** From when it is started until its message is handled. */
   has (job: JobName): boolean {
-    return this.#underWay.has(job)
+    return this.#inFlight.has(job)
   }
 
   /** Hands the work out as an effect. `onError`: what the message carries instead of the result if it fails. */
   start (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
-    this.#underWay.set(job, Promise.resolve())
+    this.#inFlight.set(job, Promise.resolve())
     out.effect({ run: post => this.run(job, post, work, onError) })
   }
 
   /** Starts the work inside an effect. */
   run (job: JobName, post: Post, work: Work, onError?: unknown): void {
     const done = (error: unknown, value: unknown): void => post<LogJobDone>({ kind: 'log-job-done', job, error, value })
-    this.#underWay.set(job, work().then(value => done(undefined, value), error => done(error, onError)))
+    this.#inFlight.set(job, work().then(value => done(undefined, value), error => done(error, onError)))
   }
 
   /** Its message is being handled. */
   ended (job: JobName): void {
-    this.#underWay.delete(job)
+    this.#inFlight.delete(job)
   }
 
   /** Resolves when all work has ended, or all but the exclusive, which asks this before it touches the files. */
   async settled (which: 'all' | 'others'): Promise<void> {
     await Promise.all(
-      [...this.#underWay].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work)
+      [...this.#inFlight].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work)
     )
   }
 }

@@ -2,7 +2,7 @@
 import type { Message } from '../base/effect.ts'
 
 /** Why nothing may be appended now: tell writers, they may try again. */
-export type LogRefusal = 'full' | 'sync-failed' | 'truncating' | 'broken' | 'closed'
+export type LogRejection = 'full' | 'sync-failed' | 'truncating' | 'broken' | 'closed'
 
 /** What a completion meant for the log's owner. */
 export type LogEvent =

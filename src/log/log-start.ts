@@ -12,7 +12,7 @@ export class LogStart {
   readonly #files: LogFiles
   readonly #jobs: LogJobs
   /** Segments that are no longer part of the log, and whose files still exist. */
-  readonly #doomed: Segment[] = []
+  readonly #obsolete: Segment[] = []
   /** The durable start, which all see. */
   offset: Offset
 
@@ -21,12 +21,12 @@ export class LogStart {
     this.#jobs = jobs
     this.offset = offset
     // An earlier run may not have got to it.
-    this.#doomed.push(...files.takeBelow(offset))
+    this.#obsolete.push(...files.takeBelow(offset))
   }
 
   /** Something waits for {@link retry}. */
-  get isPending (): boolean {
-    return this.#files.startOffset > this.offset || this.#doomed.length > 0
+  get needsRetry (): boolean {
+    return this.#files.startOffset > this.offset || this.#obsolete.length > 0
   }
 
   /** Asks for a new start. `canSave`: a checkpoint may be written now. */
@@ -45,7 +45,7 @@ export class LogStart {
 
   /** Removes files that the log's owner has needed until now. */
   release (out: EffectSink): void {
-    this.#doomed.push(...this.#files.takeBelow(this.offset))
+    this.#obsolete.push(...this.#files.takeBelow(this.offset))
     this.#remove(out)
   }
 
@@ -56,12 +56,12 @@ export class LogStart {
   }
 
   #remove (out: EffectSink): void {
-    if (this.#doomed.length === 0 || this.#jobs.has('remove')) return
-    const doomed = this.#doomed.splice(0)
-    this.#jobs.start('remove', out, () => this.#files.remove(doomed), doomed)
+    if (this.#obsolete.length === 0 || this.#jobs.has('remove')) return
+    const obsolete = this.#obsolete.splice(0)
+    this.#jobs.start('remove', out, () => this.#files.remove(obsolete), obsolete)
   }
 
   notRemoved (segments: readonly Segment[]): void {
-    this.#doomed.unshift(...segments)
+    this.#obsolete.unshift(...segments)
   }
 }

@@ -27,7 +27,7 @@ import {
   type LogEvent,
   type LogJobDone,
   type LogMessage,
-  type LogRefusal
+  type LogRejection
 } from './log-message.ts'
 import { type LogOptions, openFiles } from './log-opening.ts'
 import type { LogRestart } from './log-restart.ts'
@@ -40,7 +40,7 @@ import { Segment } from './segment.ts'
 import type { LogDamage } from './recovery.ts'
 
 export { defaultLogConfig, type FlushMode, type LogConfig } from './log-config.ts'
-export type { LogEvent, LogMessage, LogRefusal } from './log-message.ts'
+export type { LogEvent, LogMessage, LogRejection } from './log-message.ts'
 export type { LogOptions } from './log-opening.ts'
 export type { ReadPlan } from './read-plan.ts'
 export type { LogReplay } from './replay.ts'
@@ -72,12 +72,12 @@ export class Log extends ReadableLog implements Effect {
   #active: Segment
   #logEndOffset: Offset
   readonly #hidden = new HiddenRuns()
-  #pendingBytes = 0
-  #refusal: LogRefusal | undefined
+  #unflushedBytes = 0
+  #rejection: LogRejection | undefined
   /** What has the newest file for itself. */
   #busy: 'no' | 'write' | 'job' = 'no'
   /** A sync failed while something else had the file: the cut comes when that is over. */
-  #cutWanted: LogRefusal | undefined
+  #cutWanted: LogRejection | undefined
   #truncateWanted: Offset | undefined
   #restartWanted: LogRestart | undefined
   #lastSyncMs = 0
@@ -136,23 +136,23 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /** Bytes appended and not yet durable. */
-  get pendingBytes (): number {
-    return this.#pendingBytes
+  get unflushedBytes (): number {
+    return this.#unflushedBytes
   }
 
   /** Ask before every append. */
-  get refusal (): LogRefusal | undefined {
-    return this.#refusal
+  get rejection (): LogRejection | undefined {
+    return this.#rejection
   }
 
   /** Something waits that only {@link maintain} goes on with. */
-  get needsUpkeep (): boolean {
-    return this.#refusal !== undefined || this.#start.isPending
+  get needsMaintenance (): boolean {
+    return this.#rejection !== undefined || this.#start.needsRetry
   }
 
   /** Slow work is under way: a new segment, files that go, a checkpoint. */
   get isWorking (): boolean {
-    return this.#jobs.areUnderWay
+    return this.#jobs.areInFlight
   }
 
   /** The last failure of the disk, for a log line. */
@@ -176,15 +176,15 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Copies one sound batch to the end of the log and stamps the copy with its offset and `term`. Ask `refusal` first, and
-   * `pendingBytes` for room: memory for it is always found.
+   * Copies one sound batch to the end of the log and stamps the copy with its offset and `term`. Ask `rejection` first, and
+   * `unflushedBytes` for room: memory for it is always found.
    *
    * @param lastOffsetDelta  the batch's, 0 or more
    * @param maxTimestamp     the batch's, -1 for none
    * @returns the batch's base offset
    */
   append (batch: Uint8Array, term: Term, lastOffsetDelta: number, maxTimestamp: number): Offset {
-    assert(this.#refusal === undefined, 'nothing is appended while the log refuses')
+    assert(this.#rejection === undefined, 'nothing is appended while the log refuses')
     const { segmentBytesMax, indexIntervalBytes } = this.#config
     const { epochs } = this.#files
     const base = this.#logEndOffset
@@ -201,7 +201,7 @@ export class Log extends ReadableLog implements Effect {
     segment.add(base, bytes, isControl(batch, 0) ? -1 : maxTimestamp, indexIntervalBytes)
     this.#logEndOffset = end
     if (hidden) this.#hidden.add(base, end)
-    this.#pendingBytes += bytes
+    this.#unflushedBytes += bytes
     return base
   }
 
@@ -221,16 +221,16 @@ export class Log extends ReadableLog implements Effect {
 
   /** What comes from here on goes to a new segment. Its file is made with the first group for it, or now if nothing is to be written. */
   endSegment (out: EffectSink): void {
-    if (this.#refusal !== undefined) return
+    if (this.#rejection !== undefined) return
     if (this.#active.size > 0) this.#addSegment()
-    if (this.#active !== this.#files.writing && this.#busy === 'no' && !this.#appender.hasPending) {
+    if (this.#active !== this.#files.writing && this.#busy === 'no' && !this.#appender.hasUnwritten) {
       this.#startJob('roll', out, () => this.#files.roll())
     }
   }
 
   /** Starts writing what was appended, unless a write is under way (its completion starts the next). */
   flush (out: EffectSink): void {
-    if (this.#busy !== 'no' || !this.#appender.hasPending || this.#refusal !== undefined) return
+    if (this.#busy !== 'no' || !this.#appender.hasUnwritten || this.#rejection !== undefined) return
     this.#busy = 'write'
     out.effect(this)
   }
@@ -239,7 +239,7 @@ export class Log extends ReadableLog implements Effect {
   run (post: Post): void {
     const files = this.#files
     const sync = files.flush === 'always'
-    if (this.#appender.pendingSegmentBase !== files.writing.base) this.#runJob('roll', post, () => files.roll())
+    if (this.#appender.unwrittenSegmentBase !== files.writing.base) this.#runJob('roll', post, () => files.roll())
     // `flush` was changed to `always`: what was written under the old promise is synced first.
     else if (sync && !files.isSynced) this.#runJob('sync-first', post, () => files.sync())
     else this.#group.write(files.writing, sync, this.#config, this.#logEndOffset, post)
@@ -282,7 +282,7 @@ export class Log extends ReadableLog implements Effect {
     this.#files.written = end
     this.#files.writing.writtenSize = end.segmentSize
     if (synced) this.#files.synced = end
-    this.#pendingBytes -= bytes
+    this.#unflushedBytes -= bytes
   }
 
   #handleJob (job: JobName, error: unknown, value: unknown, out: EffectSink): LogEvent {
@@ -305,9 +305,9 @@ export class Log extends ReadableLog implements Effect {
       case 'clear':
       case 'repair':
         if (error !== undefined) return this.#break()
-        return this.#refusal === 'full' ? 'none' : this.#accept()
+        return this.#rejection === 'full' ? 'none' : this.#accept()
       case 'probe-space':
-        return error === undefined && (value as number) >= spaceBytesMin && this.#refusal === 'full'
+        return error === undefined && (value as number) >= spaceBytesMin && this.#rejection === 'full'
           ? this.#accept()
           : 'none'
       case 'restart':
@@ -316,13 +316,13 @@ export class Log extends ReadableLog implements Effect {
         this.#start.offset = this.#files.startOffset
         this.#wasCut()
         // The file whose sync failed meanwhile is gone.
-        this.#refusal = this.#cutWanted = undefined
+        this.#rejection = this.#cutWanted = undefined
         return 'truncated'
       case 'truncate':
         if (error !== undefined) return this.#break()
         this.#files.truncated(value as LogPoint)
         this.#wasCut()
-        this.#refusal = undefined
+        this.#rejection = undefined
         return 'truncated'
       case 'relax':
         if (error === undefined) this.#files.leftAlways(this.#config.flush)
@@ -364,17 +364,17 @@ export class Log extends ReadableLog implements Effect {
         await this.#jobs.settled('others')
         return this.#files.truncate(truncation)
       })
-    } else if (this.#appender.hasPending && (this.#refusal === undefined || truncation !== undefined)) {
+    } else if (this.#appender.hasUnwritten && (this.#rejection === undefined || truncation !== undefined)) {
       this.#busy = 'write'
       out.effect(this)
     }
   }
 
   /** Gives up what is not durable, and makes the file good for more. */
-  #cut (reason: LogRefusal, out: EffectSink): LogEvent {
-    if (this.#refusal === 'broken') return 'none'
+  #cut (reason: LogRejection, out: EffectSink): LogEvent {
+    if (this.#rejection === 'broken') return 'none'
     const files = this.#files
-    this.#refusal = reason
+    this.#rejection = reason
     if (this.#busy !== 'no') {
       this.#cutWanted = reason
       return 'none'
@@ -402,16 +402,16 @@ export class Log extends ReadableLog implements Effect {
     this.#logEndOffset = this.#files.written.offset
     this.#hidden.truncate(this.#logEndOffset)
     this.#syncedBelow = 0 as Offset
-    this.#pendingBytes = 0
+    this.#unflushedBytes = 0
   }
 
   #accept (): LogEvent {
-    this.#refusal = undefined
+    this.#rejection = undefined
     return 'ready'
   }
 
   #break (): LogEvent {
-    this.#refusal = 'broken'
+    this.#rejection = 'broken'
     this.#busy = 'job'
     return 'broken'
   }
@@ -424,8 +424,8 @@ export class Log extends ReadableLog implements Effect {
    */
   truncate (offset: Offset, out: EffectSink): void {
     assert(offset >= this.highWatermark && offset <= this.#logEndOffset, 'only what is not committed is truncated')
-    assert(this.#refusal === undefined, 'nothing else is going on')
-    this.#refusal = 'truncating'
+    assert(this.#rejection === undefined, 'nothing else is going on')
+    this.#rejection = 'truncating'
     this.#truncateWanted = offset
     if (this.#busy === 'no') this.#next(out)
   }
@@ -436,10 +436,10 @@ export class Log extends ReadableLog implements Effect {
    */
   restart (restart: LogRestart, out: EffectSink): void {
     assert(
-      this.#refusal === undefined && restart.offset > this.logStartOffset,
+      this.#rejection === undefined && restart.offset > this.logStartOffset,
       'nothing else is going on, and the start never goes back'
     )
-    this.#refusal = 'truncating'
+    this.#rejection = 'truncating'
     this.#restartWanted = restart
     if (this.#busy === 'no') this.#next(out)
   }
@@ -449,17 +449,17 @@ export class Log extends ReadableLog implements Effect {
    * before. Call it every 100 ms or so. With `mustSync` it syncs in the background, also under `os`.
    */
   maintain (nowMs: number, out: EffectSink, mustSync = false): void {
-    if (this.#refusal === 'broken') return
+    if (this.#rejection === 'broken') return
     const files = this.#files
     this.#start.retry(this.#canSave, out)
     if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) {
       this.#startJob('relax', out, () => files.relax())
     }
     const isTime = files.flush === 'interval' && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs
-    if (this.#refusal === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) {
+    if (this.#rejection === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) {
       this.#startJob('probe-space', out, () => files.freeBytes())
     }
-    const isWanted = mustSync ? files.flush !== 'always' : isTime && this.#refusal !== 'full'
+    const isWanted = mustSync ? files.flush !== 'always' : isTime && this.#rejection !== 'full'
     if (!isWanted || !this.#canSave || files.isSynced || this.#jobs.has('sync')) return
     this.#lastSyncMs = nowMs
     this.#startJob('sync', out, () => files.sync())
@@ -467,7 +467,7 @@ export class Log extends ReadableLog implements Effect {
 
   /** A checkpoint may be written: no work is under way that moves what it would claim. */
   get #canSave (): boolean {
-    return this.#refusal !== 'broken' && !this.#jobs.has('repair') && !this.#jobs.has('truncate') &&
+    return this.#rejection !== 'broken' && !this.#jobs.has('repair') && !this.#jobs.has('truncate') &&
       !this.#jobs.has('restart')
   }
 
@@ -477,7 +477,7 @@ export class Log extends ReadableLog implements Effect {
    * @param states  the owner's producer states
    */
   checkpoint (out: EffectSink, states?: ProducerStates): void {
-    if (!this.#canSave || this.#jobs.has('checkpoint') || (states === undefined && !this.#files.hasNews)) return
+    if (!this.#canSave || this.#jobs.has('checkpoint') || (states === undefined && !this.#files.hasChanges)) return
     this.#startJob('checkpoint', out, () => this.#files.checkpoint(states))
   }
 
@@ -521,10 +521,10 @@ export class Log extends ReadableLog implements Effect {
    */
   applyRetention (wallMs: number, out: EffectSink, limit = Infinity, hiddenBytes = 0): void {
     this.#start.release(out)
-    const idle = this.#busy === 'no' && this.#refusal === undefined && !this.#appender.hasPending
+    const idle = this.#busy === 'no' && this.#rejection === undefined && !this.#appender.hasUnwritten
     if (idle && this.#active.size > 0 && isDue(this.#active, this.#config, wallMs)) this.endSegment(out)
     this.#removeExpired(
-      this.#retention.look(
+      this.#retention.check(
         this.#config,
         { wallMs, limit: Math.min(limit, this.highWatermark) as Offset, hiddenBytes },
         out
@@ -554,8 +554,8 @@ export class Log extends ReadableLog implements Effect {
    * @param snapshot  the owner's producer states, if they are those of everything that was written
    */
   async close (snapshot?: Uint8Array): Promise<void> {
-    let sound = this.#cutWanted === undefined && (this.#refusal === undefined || this.#refusal === 'full')
-    this.#refusal = 'closed'
+    let sound = this.#cutWanted === undefined && (this.#rejection === undefined || this.#rejection === 'full')
+    this.#rejection = 'closed'
     await this.#group.settled()
     if (this.#appender.groupTaken) {
       if (this.#group.takeError() === undefined) this.#groupWritten(this.#group.synced)

@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.ts'
 
 /** What was not read is read later only if it is not older than this. */
 const savedMs = 100
-const lookMs = 20
+const checkIntervalMs = 20
 /** Reads that wait. Each follower of a partition has one at a time; whoever finds no place comes again with a heartbeat. */
 const waitingMax = 10_000
 
@@ -49,8 +49,8 @@ export class ReadThrottle {
   run (bytesMax: number, read: ThrottledRead): boolean {
     if (this.#waiting.length >= waitingMax) return false
     this.#waiting.push({ bytesMax, read })
-    this.#look()
-    if (this.#waiting.length > 0) this.#stop ??= this.#options.every(lookMs, () => this.#look())
+    this.#check()
+    if (this.#waiting.length > 0) this.#stop ??= this.#options.every(checkIntervalMs, () => this.#check())
     return true
   }
 
@@ -65,7 +65,7 @@ export class ReadThrottle {
     this.#stop = undefined
   }
 
-  #look (): void {
+  #check (): void {
     const { bytesPerSecond, clock } = this.#options
     const now = clock.monotonicMs()
     this.#bytes = Math.min(this.#bytesMax, this.#bytes + (now - this.#asOfMs) * bytesPerSecond / 1000)

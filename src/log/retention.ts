@@ -115,7 +115,7 @@ export class Retention {
   }
 
   /** Returns the offset below which everything is expired, if anything is; or starts a job whose result is for {@link expired}. */
-  look (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
+  check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
     const { retentionMs } = config

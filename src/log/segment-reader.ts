@@ -27,7 +27,7 @@ import { segmentPath } from './segment.ts'
 
 const hintsPerFile = 8
 /** Of one call of {@link SegmentReader.readPieces}, in the pool. */
-const piecesUnderWay = 4
+const piecesInFlight = 4
 /** So long a thread reads small pieces at a time; and so many it has read by then if they come from the page cache. */
 const sliceMs = 3
 /** After a slice that took so long no thread reads for a while: see {@link ReadPace}. */
@@ -122,7 +122,7 @@ export class SegmentReader {
   #readPieces (open: OpenFile, pieces: readonly Piece[], into: Uint8Array, done: (bytes: Uint8Array) => void): void {
     let next = 0
     let end = 0
-    let underWay = 0
+    let inFlight = 0
     let isCached = true
     const take = (): Uint8Array => {
       const start = end
@@ -140,14 +140,14 @@ export class SegmentReader {
       }
       isCached &&= next - first >= sliceReadsMin
       if (this.#pace.nowMs - startMs > stallMs) this.#pace.note(open, startMs, true)
-      while (next < pieces.length && underWay < (isCached ? 1 : piecesUnderWay)) {
-        underWay++
+      while (next < pieces.length && inFlight < (isCached ? 1 : piecesInFlight)) {
+        inFlight++
         open.file.read(take(), pieces[next - 1]!.position, () => {
-          underWay--
+          inFlight--
           readOn()
         })
       }
-      if (underWay > 0 || next < pieces.length) return
+      if (inFlight > 0 || next < pieces.length) return
       this.#unuse(open)
       done(into)
     }

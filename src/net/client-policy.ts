@@ -1,5 +1,5 @@
 /** What the servers of all protocols decide alike about connections: which to reject, and which ends to log. */
-import type { Complaints } from './complaints.ts'
+import type { RateLimitedLogger } from './complaints.ts'
 import type { Connection } from './connection.ts'
 
 export interface ConnectionCapacity {
@@ -26,11 +26,11 @@ export function rejectionOf (
 
 /** Logs why the broker closed a connection. Reasons that differ only in their numbers count as one kind. */
 export function logClosed (
-  complaints: Complaints,
+  warnings: RateLimitedLogger,
   { closeReason, remote, id }: Connection,
   now: number,
   text: string
 ): void {
   if (closeReason === undefined || quietReasons.has(closeReason)) return
-  complaints.say(closeReason.replaceAll(/-?\d+/g, ''), now, { remote, connection: id }, `${text}: ${closeReason}`)
+  warnings.warn(closeReason.replaceAll(/-?\d+/g, ''), now, { remote, connection: id }, `${text}: ${closeReason}`)
 }

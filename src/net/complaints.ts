@@ -6,11 +6,11 @@ const periodMs = 10_000
 const kindsMax = 256
 
 interface Kind {
-  saidAt: number
+  loggedAt: number
   leftOut: number
 }
 
-export class Complaints {
+export class RateLimitedLogger {
   readonly #logger: Logger
   readonly #kinds = new Map<string, Kind>()
 
@@ -19,18 +19,18 @@ export class Complaints {
   }
 
   /** @param kind  lines of one kind count together */
-  say (kind: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
+  warn (kind: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
     let known = this.#kinds.get(kind)
-    if (known !== undefined && now - known.saidAt < periodMs) {
+    if (known !== undefined && now - known.loggedAt < periodMs) {
       known.leftOut++
       return
     }
     if (known === undefined) {
       if (this.#kinds.size >= kindsMax) this.#kinds.clear()
-      this.#kinds.set(kind, known = { saidAt: now, leftOut: 0 })
+      this.#kinds.set(kind, known = { loggedAt: now, leftOut: 0 })
     }
     this.#logger.warn(known.leftOut > 0 ? { ...fields, leftOut: known.leftOut } : fields, text)
-    known.saidAt = now
+    known.loggedAt = now
     known.leftOut = 0
   }
 }

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import { type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
-import { type CutterOwner, type FrameAnswer, FrameCutter } from './frame-cutter.ts'
+import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FramePool } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
@@ -318,7 +318,7 @@ export class Connection implements CutterOwner {
     if (this.#cutter.stalled) this.#sockets.afterTurn(() => this.resume())
   }
 
-  frame (bytes: Uint8Array, start: number, end: number): FrameAnswer {
+  frame (bytes: Uint8Array, start: number, end: number): FrameResult {
     this.#speaksKafka = true
     this.#frameMs = -1
     const taken = this.#owner.handleFrame!(this, bytes, start, end)
@@ -326,7 +326,7 @@ export class Connection implements CutterOwner {
     return taken ? 'taken' : 'later'
   }
 
-  misfit (size: number, bytes: Uint8Array, start: number, end: number): void {
+  invalidLength (size: number, bytes: Uint8Array, start: number, end: number): void {
     if (!this.#speaksKafka && isHttp(bytes, start)) {
       this.#owner.handleHttp!(this, bytes.subarray(start, end))
       return

@@ -25,13 +25,13 @@ const stubBytes = 512
 const advanceFactorMax = 32
 
 /** `later`: the cutter keeps the frame and all behind it until {@link FrameCutter.offerAgain}. `enough`: it hands on nothing more. */
-export type FrameAnswer = 'taken' | 'later' | 'enough'
+export type FrameResult = 'taken' | 'later' | 'enough'
 
 export interface CutterOwner {
   /** Handles a whole frame, `bytes[start..end)` without its length. Borrowed: valid until this returns. */
-  frame(bytes: Uint8Array, start: number, end: number): FrameAnswer
+  frame(bytes: Uint8Array, start: number, end: number): FrameResult
   /** `bytes[start..end)`, borrowed, begin with `size`, which is no frame's length. Called at most once; nothing follows it. */
-  misfit(size: number, bytes: Uint8Array, start: number, end: number): void
+  invalidLength(size: number, bytes: Uint8Array, start: number, end: number): void
   /** There is no memory for a frame, not even to wait for some. Called at most once; nothing follows it. */
   starved(): void
   /** The memory for which the cutter waited is there: read on. */
@@ -168,7 +168,7 @@ export class FrameCutter implements FrameWaiter {
       const size = (bytes[start]! << 24) | (bytes[start + 1]! << 16) | (bytes[start + 2]! << 8) | bytes[start + 3]!
       if (size < this.#frameBytesMin || size > this.frameBytesMax) {
         this.#ended = true
-        this.#owner.misfit(size, bytes, start, end)
+        this.#owner.invalidLength(size, bytes, start, end)
         return
       }
       const next = start + lengthBytes + size
@@ -176,12 +176,12 @@ export class FrameCutter implements FrameWaiter {
         this.#keep(bytes, start, end, next - start, pooled)
         return
       }
-      const answer = this.#owner.frame(bytes, start + lengthBytes, next)
-      if (answer === 'later') {
+      const result = this.#owner.frame(bytes, start + lengthBytes, next)
+      if (result === 'later') {
         this.#stall(bytes, start, end, pooled)
         return
       }
-      if (answer === 'enough') {
+      if (result === 'enough') {
         this.#ended = true
         return
       }

@@ -52,7 +52,7 @@ export class FramePool {
    * is lent when nothing else is, so that a large request is late rather than impossible.
    */
   acquire (bytes: number): Uint8Array | undefined {
-    if (!this.#hasRoom(bytes) || this.#isOverdue) return undefined
+    if (!this.#hasCapacity(bytes) || this.#isOverdue) return undefined
     if (this.#waits.size > 0) this.#passes++
     const size = classBytes(bytes)
     this.#lentBytes += size
@@ -85,10 +85,10 @@ export class FramePool {
     while (this.#again) {
       this.#again = false
       for (const [waiter, { wantedBytes }] of this.#waits) {
-        if (!this.#hasRoom(classBytesMin)) break
+        if (!this.#hasCapacity(classBytesMin)) break
         // Who is called in vain waits again, at the end of those that are looked at here.
         if (this.#isOverdue && waiter !== this.#first) break
-        if (!this.#hasRoom(wantedBytes)) continue
+        if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)
         waiter.memoryFree()
       }
@@ -135,7 +135,7 @@ export class FramePool {
     return this.#passes >= passesMax
   }
 
-  #hasRoom (bytes: number): boolean {
+  #hasCapacity (bytes: number): boolean {
     return this.#lentBytes === 0 || this.#lentBytes + classBytes(bytes) <= this.#bytesMax
   }
 }

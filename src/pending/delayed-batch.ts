@@ -37,9 +37,9 @@ export class DelayedBatch {
   /** Records that were taken out. */
   delayed = 0
   /** Of those that were taken out: where there is one, no other pending row may have it. */
-  ownIds: string[] = []
+  idempotencyKeys: string[] = []
   /** The records that have them. */
-  ownIdRecords: number[] = []
+  idempotencyKeyRecords: number[] = []
   /** What is left for now: the client's header with all other records. Undefined: nothing is. */
   rest: Uint8Array | undefined
 
@@ -65,8 +65,8 @@ export class DelayedBatch {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
-    this.ownIds = []
-    this.ownIdRecords = []
+    this.idempotencyKeys = []
+    this.idempotencyKeyRecords = []
     this.rest = undefined
     this.#entries.clear()
     // Records that are left, as [start, end) in the payload.
@@ -87,7 +87,7 @@ export class DelayedBatch {
       const headers = this.#copyHeaders(payload, body + bodyHeadBytes + fields, terms, nowMs)
       if (terms.problem !== DelayProblem.none) return terms.problem
       if (terms.dueMs < 0) {
-        if (terms.ownId !== '') return DelayProblem.malformed
+        if (terms.idempotencyKey !== '') return DelayProblem.malformed
         kept.push(start, end)
         youngestMs = Math.max(youngestMs, recordMs)
         continue
@@ -104,11 +104,11 @@ export class DelayedBatch {
         priority: 0,
         attempts: 0,
         token: 0,
-        ownId: terms.ownId
+        idempotencyKey: terms.idempotencyKey
       }, bodyEnd - body)
-      if (terms.ownId !== '') {
-        this.ownIds.push(terms.ownId)
-        this.ownIdRecords.push(index)
+      if (terms.idempotencyKey !== '') {
+        this.idempotencyKeys.push(terms.idempotencyKey)
+        this.idempotencyKeyRecords.push(index)
       }
       this.delayed++
     }

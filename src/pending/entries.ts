@@ -38,7 +38,7 @@ export interface Columns {
   readonly priority: number
   readonly attempts: number
   readonly token: number
-  readonly ownId: string
+  readonly idempotencyKey: string
 }
 
 /** Of a job. */
@@ -119,7 +119,7 @@ export class EntryWriter {
     this.#columns(columns, bodyBytes)
   }
 
-  carried (id: number, columns: Columns, bodyBytes: number): void {
+  relocated (id: number, columns: Columns, bodyBytes: number): void {
     this.#id(id, columnBytesMax)
     this.#columns(columns, bodyBytes)
   }
@@ -204,16 +204,16 @@ export class EntryWriter {
   }
 
   #columns (columns: Columns, bodyBytes: number): void {
-    const { due, state, priority, attempts, token, ownId } = columns
+    const { due, state, priority, attempts, token, idempotencyKey } = columns
     const view = this.#entriesView
     let at = setInt64(view, this.#entriesEnd, due)
     view.setUint8(at, state)
     view.setUint32(at + 1, priority)
     view.setUint16(at + 5, attempts)
     at = setInt64(view, at + 7, token)
-    const { written } = ownId === ''
+    const { written } = idempotencyKey === ''
       ? { written: 0 }
-      : utf8.encodeInto(ownId, this.#entries.subarray(at + 1, at + 1 + idBytesMax))
+      : utf8.encodeInto(idempotencyKey, this.#entries.subarray(at + 1, at + 1 + idBytesMax))
     view.setUint8(at, written)
     view.setUint32(at + 1 + written, bodyBytes)
     this.#entriesEnd = at + 5 + written
@@ -234,7 +234,7 @@ export class EntryWriter {
 }
 
 /** Whether a hidden batch of this type holds entries. */
-export const isEntry = (type: number): boolean => type >= ControlType.put && type <= ControlType.carried
+export const isEntry = (type: number): boolean => type >= ControlType.put && type <= ControlType.relocated
 
 /** Whether the entries count only with the batch behind them. @param valueAt  where the hidden batch's value begins */
 export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & joinedFlag) !== 0
@@ -275,7 +275,7 @@ export class EntryCursor implements JobColumns {
   priority = 0
   attempts = 0
   token = 0
-  ownId = ''
+  idempotencyKey = ''
   /** Of a job. */
   ttrMs = 0
   crashes = 0
@@ -328,7 +328,7 @@ export class EntryCursor implements JobColumns {
     }
     switch (this.type) {
       case ControlType.put:
-      case ControlType.carried:
+      case ControlType.relocated:
         this.#columns()
         break
       case ControlType.change:
@@ -353,7 +353,9 @@ export class EntryCursor implements JobColumns {
     this.attempts = view.getUint16(at + 13)
     this.token = int64(view, at + 15)
     const idBytes = view.getUint8(at + 23)
-    this.ownId = idBytes === 0 ? '' : text.decode(new Uint8Array(view.buffer, view.byteOffset + at + 24, idBytes))
+    this.idempotencyKey = idBytes === 0
+      ? ''
+      : text.decode(new Uint8Array(view.buffer, view.byteOffset + at + 24, idBytes))
     this.bodyBytes = view.getUint32(at + 24 + idBytes)
     this.bodyAt = this.#nextBody
     this.#nextBody += this.bodyBytes

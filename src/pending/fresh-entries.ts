@@ -66,12 +66,12 @@ export class FreshEntries {
   }
 
   /** Lets the store take in what stands below `end`, which is committed. @returns false: it has to read what comes next */
-  fold (store: PendingStore, end: number): boolean {
+  applyTo (store: PendingStore, end: number): boolean {
     if (store.end < this.#from || store.end >= this.#end) return false
     let count = 0
     for (; count < this.#kept.length && this.#kept[count]!.end <= end; count++) {
       const { bytes, segment, position } = this.#kept[count]!
-      store.fold(bytes, segment, position)
+      store.apply(bytes, segment, position)
       this.#bytes -= bytes.length
     }
     this.#kept.splice(0, count)

@@ -18,39 +18,39 @@ const names = { transaction: Buffer.from('ringmq-transaction'), checkAfter: Buff
 const pattern = /^[A-Za-z0-9._-]+\/./s
 
 /** Returns the group of a half message's own id. */
-export const producerGroupOf = (ownId: string): string => ownId.slice(0, ownId.indexOf('/'))
+export const producerGroupOf = (idempotencyKey: string): string => idempotencyKey.slice(0, idempotencyKey.indexOf('/'))
 
 export class HalfTerms implements Terms {
   readonly state = RowState.prepared
-  ownId = ''
+  idempotencyKey = ''
   /** When the first check is due. */
   dueMs = 0
-  readonly #usualMs: number
+  readonly #defaultMs: number
   #isMalformed = false
   #isDelayed = false
 
-  /** @param usualMs  after which a message is checked that does not say when */
-  constructor (usualMs: number) {
-    this.#usualMs = usualMs
+  /** @param defaultMs  after which a message is checked that does not say when */
+  constructor (defaultMs: number) {
+    this.#defaultMs = defaultMs
   }
 
   get problem (): DelayProblem {
     if (this.#isDelayed) return DelayProblem.halfDelayed
-    return this.#isMalformed || this.ownId === '' ? DelayProblem.halfMalformed : DelayProblem.none
+    return this.#isMalformed || this.idempotencyKey === '' ? DelayProblem.halfMalformed : DelayProblem.none
   }
 
   begin (nowMs: number): void {
-    this.ownId = ''
-    this.dueMs = nowMs + this.#usualMs
+    this.idempotencyKey = ''
+    this.dueMs = nowMs + this.#defaultMs
     this.#isMalformed = false
     this.#isDelayed = false
   }
 
   take (header: Header, nowMs: number): boolean {
     if (header.is(names.transaction)) {
-      const ownId = header.ownId()
-      this.#isMalformed ||= this.ownId !== '' || !pattern.test(ownId)
-      this.ownId = ownId
+      const idempotencyKey = header.idempotencyKey()
+      this.#isMalformed ||= this.idempotencyKey !== '' || !pattern.test(idempotencyKey)
+      this.idempotencyKey = idempotencyKey
     } else if (header.is(names.checkAfter)) {
       const afterMs = header.decimal()
       this.#isMalformed ||= afterMs === -1 || afterMs > checkAfterMsMax

@@ -1,7 +1,7 @@
 /** A header of a record, read where it stands: records may have several, and a view of each name and value costs more than to read it. */
 
 const digitsMax = 15
-const ownIdBytesMax = 255
+const idempotencyKeyBytesMax = 255
 const text = new TextDecoder('utf-8', { fatal: true })
 
 export class Header {
@@ -39,9 +39,9 @@ export class Header {
   }
 
   /** The value as the own id of a message; '' for what cannot be one. */
-  ownId (): string {
+  idempotencyKey (): string {
     const { bytes, valueAt, valueBytes } = this
-    if (valueBytes <= 0 || valueBytes > ownIdBytesMax) return ''
+    if (valueBytes <= 0 || valueBytes > idempotencyKeyBytesMax) return ''
     try {
       return text.decode(bytes.subarray(valueAt, valueAt + valueBytes))
     } catch {

@@ -4,7 +4,7 @@
  */
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
-import { OwnIds } from './own-ids.ts'
+import { IdempotencyKeys } from './own-ids.ts'
 
 /** The columns themselves, in memory and in files; rows have the same numbers as in {@link Rows}. */
 export interface JobArrays {
@@ -30,15 +30,15 @@ export class JobTable {
   #crashes = new Uint8Array(0)
   readonly #tubes = new Numbered<TubeRows>()
   readonly #tubesByName = new Map<string, TubeRows>()
-  readonly #ownIds = new OwnIds()
+  readonly #idempotencyKeys = new IdempotencyKeys()
 
   /** Tubes with rows. */
   get tubeCount (): number {
     return this.#tubesByName.size
   }
   /** The length of all own ids together. */
-  get ownIdsBytes (): number {
-    return this.#ownIds.bytes
+  get idempotencyKeysBytes (): number {
+    return this.#idempotencyKeys.bytes
   }
 
   hasTube (name: string): boolean {
@@ -63,19 +63,19 @@ export class JobTable {
     return this.#crashes[row]!
   }
   /** '': it has none. */
-  ownId (row: number): string {
-    return this.#ownIds.of(row)
+  idempotencyKey (row: number): string {
+    return this.#idempotencyKeys.of(row)
   }
 
   /** -1: no job of the tube has this id. */
-  findOwn (tube: string, ownId: string): number {
+  findByKey (tube: string, idempotencyKey: string): number {
     const number = this.#tubesByName.get(tube)?.number
-    return number === undefined ? -1 : this.#ownIds.find(number, ownId)
+    return number === undefined ? -1 : this.#idempotencyKeys.find(number, idempotencyKey)
   }
 
   get (row: number): Required<Omit<JobColumns, 'due' | 'state'>> {
     return {
-      ownId: this.ownId(row),
+      idempotencyKey: this.idempotencyKey(row),
       priority: this.priority(row),
       attempts: this.attempts(row),
       crashes: this.crashes(row),
@@ -93,18 +93,18 @@ export class JobTable {
     this.change(row, columns)
   }
 
-  change (row: number, { priority, attempts, crashes, token, ownId = '' }: Partial<JobColumns>): void {
+  change (row: number, { priority, attempts, crashes, token, idempotencyKey = '' }: Partial<JobColumns>): void {
     if (priority !== undefined) this.#arrays.priorities[row] = priority
     if (attempts !== undefined) this.#arrays.attempts[row] = Math.min(attempts, attemptsMax)
     if (crashes !== undefined) this.#crashes[row] = crashes
     if (token !== undefined) this.#arrays.tokens[row] = token
-    if (ownId === '') return
-    this.#ownIds.remove(row)
-    this.#ownIds.add(row, this.#arrays.tubes[row]!, ownId)
+    if (idempotencyKey === '') return
+    this.#idempotencyKeys.remove(row)
+    this.#idempotencyKeys.add(row, this.#arrays.tubes[row]!, idempotencyKey)
   }
 
   remove (row: number): void {
-    this.#ownIds.remove(row)
+    this.#idempotencyKeys.remove(row)
     this.#crashes[row] = 0
     const tube = this.#tubes.get(this.#arrays.tubes[row]!)!
     if (--tube.count > 0) return
@@ -130,7 +130,7 @@ export class JobTable {
     crashes.set(this.#crashes.subarray(0, size))
     this.#arrays = arrays
     this.#crashes = crashes
-    this.#ownIds.resize(size)
+    this.#idempotencyKeys.resize(size)
   }
 
   #addTube (name: string): TubeRows {

@@ -27,7 +27,7 @@ interface Table {
   count: number
 }
 
-export class OwnIds {
+export class IdempotencyKeys {
   #places = new Uint32Array(0)
   /** Indexed by the size of their records in units. */
   readonly #slabs: Slab[] = []

@@ -28,14 +28,21 @@ const rowBytes = 8 + 8 + 4 + 4 + 4 + 1
 const columnsBytes = (rows: number, holdsJobs: boolean): number =>
   upTo8(rowBytes * rows) + (holdsJobs ? upTo8(jobArrayBytes * rows) : 0)
 
-type Rare = readonly [index: number, ownId: string, priority: number, attempts: number, token: number, crashes?: number]
+type Rare = readonly [
+  index: number,
+  idempotencyKey: string,
+  priority: number,
+  attempts: number,
+  token: number,
+  crashes?: number
+]
 type Piece = readonly [end: number, rare: readonly Rare[]]
 /** Files of messages may have no tubes at all. */
 type Rest = readonly [segments: readonly number[], pieces: readonly Uint8Array[], tubes?: readonly string[]]
 
 class Columns implements RowColumns {
   readonly ids: Float64Array
-  readonly dues: Float64Array
+  readonly dueTimes: Float64Array
   readonly files: Uint32Array
   readonly positions: Uint32Array
   readonly sizes: Uint32Array
@@ -50,7 +57,7 @@ class Columns implements RowColumns {
       return at - bytes * capacity
     }
     this.ids = new Float64Array(buffer, next(8), capacity)
-    this.dues = new Float64Array(buffer, next(8), capacity)
+    this.dueTimes = new Float64Array(buffer, next(8), capacity)
     this.files = new Uint32Array(buffer, next(4), capacity)
     this.positions = new Uint32Array(buffer, next(4), capacity)
     this.sizes = new Uint32Array(buffer, next(4), capacity)
@@ -69,9 +76,9 @@ class Columns implements RowColumns {
   }
 
   get arrays (): Array<Float64Array | Uint32Array | Uint16Array | Uint8Array> {
-    const { ids, dues, files, positions, sizes, states, jobs } = this
+    const { ids, dueTimes, files, positions, sizes, states, jobs } = this
     const ofJobs = jobs === undefined ? [] : [jobs.tokens, jobs.ttrs, jobs.priorities, jobs.tubes, jobs.attempts]
-    return [ids, dues, files, positions, sizes, states, ...ofJobs]
+    return [ids, dueTimes, files, positions, sizes, states, ...ofJobs]
   }
 }
 
@@ -152,7 +159,7 @@ export class RowsWriter {
       this.#fileOf.set(segment, file)
     }
     columns.ids[index] = rows.id(row)
-    columns.dues[index] = rows.due(row)
+    columns.dueTimes[index] = rows.due(row)
     columns.files[index] = file
     columns.positions[index] = position
     columns.sizes[index] = bytes
@@ -160,12 +167,12 @@ export class RowsWriter {
     const crashes = rows.jobs?.crashes(row) ?? 0
     if (rows.jobs !== undefined) {
       this.#addJob(rows.jobs, row, columns.jobs!, index)
-      if (crashes === 0 && rows.jobs.ownId(row) === '') return
+      if (crashes === 0 && rows.jobs.idempotencyKey(row) === '') return
     }
-    const { ownId, priority, attempts, token } = rows.rare(row)
-    if (crashes > 0) this.#rare.push([index, ownId, priority, attempts, token, crashes])
-    else if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
-      this.#rare.push([index, ownId, priority, attempts, token])
+    const { idempotencyKey, priority, attempts, token } = rows.rare(row)
+    if (crashes > 0) this.#rare.push([index, idempotencyKey, priority, attempts, token, crashes])
+    else if (idempotencyKey !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
+      this.#rare.push([index, idempotencyKey, priority, attempts, token])
     }
   }
 
@@ -225,8 +232,8 @@ export class RowsReader {
   #addRows ([end, rare]: Piece): void {
     const { rows } = this.store
     rows.load(this.#columns, end)
-    for (const [row, ownId, priority, attempts, token, crashes = 0] of rare) {
-      rows.setRare(row, { ownId, priority, attempts, token })
+    for (const [row, idempotencyKey, priority, attempts, token, crashes = 0] of rare) {
+      rows.setRare(row, { idempotencyKey, priority, attempts, token })
       rows.jobs?.change(row, { crashes })
     }
   }

@@ -48,12 +48,12 @@ export interface RowMover {
 
 /** Columns in which most rows have nothing. */
 interface Rare {
-  ownId: string
+  idempotencyKey: string
   priority: number
   attempts: number
   token: number
 }
-const plain: Readonly<Rare> = { ownId: '', priority: 0, attempts: 0, token: 0 }
+const plain: Readonly<Rare> = { idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
 
 /** Where the body of a row stands: in the file of the segment that begins at `segment`. */
 export interface BodyPlace {
@@ -65,7 +65,7 @@ export interface BodyPlace {
 /** Rows as they are saved. */
 export interface RowColumns {
   readonly ids: Float64Array
-  readonly dues: Float64Array
+  readonly dueTimes: Float64Array
   readonly files: Uint32Array
   readonly positions: Uint32Array
   readonly sizes: Uint32Array
@@ -81,13 +81,13 @@ interface BodyFile {
 
 export class Rows {
   #ids = new Float64Array(sizeMin)
-  #dues = new Float64Array(sizeMin)
+  #dueTimes = new Float64Array(sizeMin)
   #files = new Uint32Array(sizeMin)
   #positions = new Uint32Array(sizeMin)
   #sizes = new Uint32Array(sizeMin)
   #states = new Uint8Array(sizeMin)
   readonly #rare = new Map<number, Rare>()
-  readonly #byOwnId = new Map<string, number>()
+  readonly #byIdempotencyKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
   /** Rows that were used so far; numbers of ended ones are chained by {@link #positions}. */
   #used = 0
@@ -123,15 +123,15 @@ export class Rows {
   find (id: number): number {
     return this.#byId.find(id)
   }
-  findOwn (ownId: string): number {
-    return this.#byOwnId.get(ownId) ?? -1
+  findByKey (idempotencyKey: string): number {
+    return this.#byIdempotencyKey.get(idempotencyKey) ?? -1
   }
 
   id (row: number): number {
     return this.#ids[row]!
   }
   due (row: number): number {
-    return this.#dues[row]!
+    return this.#dueTimes[row]!
   }
   /** 0: the number is free. */
   state (row: number): number {
@@ -186,7 +186,7 @@ export class Rows {
       this.#leaveFile(row)
       this.#forgetRare(row)
     }
-    this.#dues[row] = columns.due
+    this.#dueTimes[row] = columns.due
     this.setState(row, columns.state)
     this.#positions[row] = position
     this.#sizes[row] = bytes
@@ -195,9 +195,9 @@ export class Rows {
       this.jobs.add(row, columns as JobColumns)
       return row
     }
-    const { ownId, priority, attempts, token } = columns
-    if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
-      this.setRare(row, { ownId, priority, attempts, token })
+    const { idempotencyKey, priority, attempts, token } = columns
+    if (idempotencyKey !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
+      this.setRare(row, { idempotencyKey, priority, attempts, token })
     }
     return row
   }
@@ -223,7 +223,7 @@ export class Rows {
     for (
       const [to, column] of [
         [this.#ids, from.ids],
-        [this.#dues, from.dues],
+        [this.#dueTimes, from.dueTimes],
         [this.#files, from.files],
         [this.#positions, from.positions],
         [this.#sizes, from.sizes],
@@ -243,7 +243,7 @@ export class Rows {
   }
 
   setDue (row: number, due: number): void {
-    this.#dues[row] = due
+    this.#dueTimes[row] = due
   }
   setState (row: number, state: number): void {
     this.#counts[this.#states[row]!]!--
@@ -255,7 +255,7 @@ export class Rows {
     if (this.jobs !== undefined) return this.jobs.change(row, values)
     const rare = { ...this.rare(row), ...values }
     this.#rare.set(row, rare)
-    if (rare.ownId !== '') this.#byOwnId.set(rare.ownId, row)
+    if (rare.idempotencyKey !== '') this.#byIdempotencyKey.set(rare.idempotencyKey, row)
   }
 
   remove (row: number): void {
@@ -342,8 +342,8 @@ export class Rows {
 
   #forgetRare (row: number): void {
     if (this.jobs !== undefined) return this.jobs.remove(row)
-    const { ownId } = this.rare(row)
-    if (ownId !== '') this.#byOwnId.delete(ownId)
+    const { idempotencyKey } = this.rare(row)
+    if (idempotencyKey !== '') this.#byIdempotencyKey.delete(idempotencyKey)
     this.#rare.delete(row)
   }
 
@@ -354,7 +354,7 @@ export class Rows {
       return to
     }
     this.#ids = copied(this.#ids, new Float64Array(size))
-    this.#dues = copied(this.#dues, new Float64Array(size))
+    this.#dueTimes = copied(this.#dueTimes, new Float64Array(size))
     this.#files = copied(this.#files, new Uint32Array(size))
     this.#positions = copied(this.#positions, new Uint32Array(size))
     this.#sizes = copied(this.#sizes, new Uint32Array(size))

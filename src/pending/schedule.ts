@@ -41,7 +41,7 @@ export interface Terms {
   readonly state: number
   /** Milliseconds since 1970; -1: it is an ordinary message, and no row. */
   readonly dueMs: number
-  readonly ownId: string
+  readonly idempotencyKey: string
   readonly problem: DelayProblem
   /** Another message follows. @param nowMs  of the arrival */
   begin(nowMs: number): void
@@ -54,18 +54,18 @@ export class Schedule implements Terms {
   readonly state = RowState.waiting
   /** Milliseconds since 1970; -1: the message is not delayed. */
   dueMs = none
-  ownId = ''
+  idempotencyKey = ''
   problem: DelayProblem = DelayProblem.none
   /**
    * Set while the clock has jumped ahead of the date that deliveries go by. A delay that ends within `leftMs` counts
    * from that date, or it would last until the clock is believed. A longer one counts from the clock, or it would end
    * early then.
    */
-  doubt: { readonly dateMs: number, readonly leftMs: number } | undefined
+  clockJump: { readonly dateMs: number, readonly leftMs: number } | undefined
 
   begin (): void {
     this.dueMs = none
-    this.ownId = ''
+    this.idempotencyKey = ''
     this.problem = DelayProblem.none
   }
 
@@ -73,19 +73,22 @@ export class Schedule implements Terms {
     if (header.is(names.deliverAt)) this.#takeMoment(header.decimal())
     else if (header.is(names.delayMs)) this.#takeDelay(nowMs, header.decimal())
     else if (header.is(names.level)) this.#takeDelay(nowMs, delayOf(header.decimal()))
-    else if (header.is(names.id)) this.#takeId(header.ownId())
+    else if (header.is(names.id)) this.#takeId(header.idempotencyKey())
     else if (isSchedule(header)) this.#fail(DelayProblem.unknownHeader)
     else return false
     return true
   }
 
-  #takeId (ownId: string): void {
-    if (ownId === '' || this.ownId !== '') return this.#fail(DelayProblem.ownIdMalformed)
-    this.ownId = ownId
+  #takeId (idempotencyKey: string): void {
+    if (idempotencyKey === '' || this.idempotencyKey !== '') return this.#fail(DelayProblem.ownIdMalformed)
+    this.idempotencyKey = idempotencyKey
   }
 
   #takeDelay (nowMs: number, delayMs: number): void {
-    this.#takeTime(this.doubt !== undefined && delayMs < this.doubt.leftMs ? this.doubt.dateMs : nowMs, delayMs)
+    this.#takeTime(
+      this.clockJump !== undefined && delayMs < this.clockJump.leftMs ? this.clockJump.dateMs : nowMs,
+      delayMs
+    )
   }
 
   /** @param atMs  since 1970; -1: the value is no number */

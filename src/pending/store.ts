@@ -81,11 +81,11 @@ export class PendingStore {
    * Takes in whole batches that follow {@link end}, all committed.
    * @param segment, position  where the first of them stands in the log's files
    */
-  fold (batches: Uint8Array, segment: number, position: number): void {
+  apply (batches: Uint8Array, segment: number, position: number): void {
     for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
       const next = nextOffsetOf(batches, at)
       if (next <= this.#end) continue
-      this.#foldOne(batches, at, segment, position + at)
+      this.#applyOne(batches, at, segment, position + at)
       this.#end = next
     }
   }
@@ -95,7 +95,7 @@ export class PendingStore {
     this.#end = Math.max(this.#end, end)
   }
 
-  #foldOne (batches: Uint8Array, at: number, segment: number, position: number): void {
+  #applyOne (batches: Uint8Array, at: number, segment: number, position: number): void {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
@@ -145,7 +145,7 @@ export class PendingStore {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
     }
     for (let index = 0; cursor.next(); index++) {
-      if (type === ControlType.put || type === ControlType.carried) {
+      if (type === ControlType.put || type === ControlType.relocated) {
         const place = { segment, position: position + cursor.bodyAt, bytes: cursor.bodyBytes }
         if ((cursor.flags & transactionFlag) === 0) this.#set(cursor.id, cursor, place)
         else this.#putOpen(producer, baseOffset, place)

@@ -13,7 +13,7 @@ const name = {
   ownId: string().nullable().or(null)
 }
 
-export const messagesAsked = {
+export const messagesRequest = {
   topics: array({
     ...topicName,
     partitions: array({ index: int32(), messages: array(name) })
@@ -33,7 +33,7 @@ export const pendingMessage = {
   deliveredOffset: int64().or(-1)
 }
 
-export const messagesAnswered = {
+export const messagesResponse = {
   throttleTimeMs: int32().or(0),
   topics: array({
     ...topicName,
@@ -54,7 +54,7 @@ export const batchesStored = {
   })
 }
 
-export const batchesAnswered = {
+export const batchesResponse = {
   throttleTimeMs: int32().or(0),
   topics: array({
     ...topicName,

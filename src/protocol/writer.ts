@@ -31,7 +31,7 @@ const hexDigits = Uint8Array.from(
 )
 
 /** What becomes of a text that is too long for the protocol. */
-export type LongText = 'refuse' | 'cut'
+export type LongText = 'reject' | 'cut'
 
 export class Writer {
   readonly #blockBytes: number
@@ -57,7 +57,7 @@ export class Writer {
    * @param longText  brokers cut, at a character: they must answer, and error messages quote names of any length. A client refuses, as the
    *                  beginning of a name is another name
    */
-  constructor (bytes: number = blockBytes, longText: LongText = 'refuse') {
+  constructor (bytes: number = blockBytes, longText: LongText = 'reject') {
     this.#blockBytes = bytes
     this.#longText = longText
     this.#block = Buffer.allocUnsafeSlow(bytes)
@@ -280,7 +280,7 @@ export class Writer {
   }
 
   #cut (value: string, length: number): string {
-    if (this.#longText === 'refuse') {
+    if (this.#longText === 'reject') {
       throw new RangeError(
         `"${
           value.slice(0, shownLength)

@@ -21,14 +21,14 @@ import { isLonger, type LogEnd } from './log-end.ts'
 /** Of two election timeouts each: in one of them whoever hears no leader has asked all others, see {@link Raft}, and was answered. */
 const windowsMax = 5
 /** With somebody missing: a minute, by default. A broker that is started again is there by then. */
-const patienceMax = 60
+const quorumWindowsMax = 60
 
 export class Amnesia {
   readonly #self: MemberId
   readonly #windowTicks: number
   #windows: number
   /** The same while somebody is missing. */
-  #patience = patienceMax
+  #quorumWindows = quorumWindowsMax
   /** Ticks of the window that has begun. */
   #ticks = 0
   /** Members of which was heard in it. */
@@ -40,7 +40,7 @@ export class Amnesia {
   /** Members that want to lead, with what they have, as each said last in this window; and in the one before. */
   #whole = new Map<MemberId, LogEnd>()
   #wholeBefore = new Map<MemberId, LogEnd>()
-  /** For how long a majority has wanted to, up to `patienceMax`. */
+  /** For how long a majority has wanted to, up to `quorumWindowsMax`. */
   #wanted = 0
 
   constructor (how: 'maybe' | 'surely' | undefined, self: MemberId, electionTicks: number) {
@@ -51,7 +51,7 @@ export class Amnesia {
   }
 
   get lasts (): boolean {
-    return this.#windows > 0 && this.#patience > 0
+    return this.#windows > 0 && this.#quorumWindows > 0
   }
 
   /** It has surely lost something, and does not have it again. */
@@ -66,27 +66,30 @@ export class Amnesia {
 
   /**
    * @param configuration  the newest that is known here
-   * @param meant          who is to vote, as the controller means it
+   * @param intendedMembers          who is to vote, as the controller means it
    * @param own            what is here
    */
-  tick (configuration: Configuration, meant: readonly MemberId[], own: LogEnd): void {
+  tick (configuration: Configuration, intendedMembers: readonly MemberId[], own: LogEnd): void {
     if (this.#yieldTicks > 0) this.#yieldTicks--
     if (!this.lasts || ++this.#ticks < this.#windowTicks) return
     this.#ticks = 0
     const isHeard = (member: MemberId): boolean => member === this.#self || this.#heard.has(member)
     const { voters, outgoing, learners } = configuration
-    const allVoters = [...voters, ...outgoing, ...meant].every(isHeard)
+    const allVoters = [...voters, ...outgoing, ...intendedMembers].every(isHeard)
     const isWanted = hasQuorum(configuration, voter => this.#whole.has(voter))
     // Who learnt may vote by now.
-    this.#wanted = !isWanted ? 0 : this.#wanted + (allVoters && learners.every(isHeard) ? patienceMax / windowsMax : 1)
+    this.#wanted = !isWanted
+      ? 0
+      : this.#wanted + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
     this.#wholeBefore = this.#whole
     this.#whole = new Map()
-    if (isWanted && this.favours(own)) this.#windows = 0
+    if (isWanted && this.prefers(own)) this.#windows = 0
     else if (isWanted) this.#wait()
     else if (allVoters) this.#windows--
     else if (
-      this.#windows !== Infinity && (hasQuorum(configuration, isHeard) || hasQuorum(votersOnly(meant), isHeard))
-    ) this.#patience--
+      this.#windows !== Infinity &&
+      (hasQuorum(configuration, isHeard) || hasQuorum(votersOnly(intendedMembers), isHeard))
+    ) this.#quorumWindows--
     this.#heard.clear()
   }
 
@@ -106,7 +109,7 @@ export class Amnesia {
 
   #wait (): void {
     this.#windows = Math.max(this.#windows, windowsMax)
-    this.#patience = patienceMax
+    this.#quorumWindows = quorumWindowsMax
   }
 
   /** Everything that was committed when this member began to listen is here. */
@@ -127,9 +130,9 @@ export class Amnesia {
   }
 
   /** Whether somebody whose log ends so gets this vote while amnesia lasts. */
-  favours (end: LogEnd): boolean {
+  prefers (end: LogEnd): boolean {
     const isShorter = (other: LogEnd): boolean => isLonger(other, end)
-    return this.#windows !== Infinity && this.#wanted >= patienceMax &&
+    return this.#windows !== Infinity && this.#wanted >= quorumWindowsMax &&
       ![...this.#wholeBefore.values(), ...this.#whole.values()].some(isShorter)
   }
 }

@@ -20,7 +20,7 @@ export class Candidacy {
   #round = 0
   readonly #votes = new Tally()
   /** It asks to be elected in the present term, with the log it has. */
-  #stands = false
+  #isCampaigning = false
   #transferred = false
   /** Elections in a row that its timeout ended before all votes were there. */
   #undecided = 0
@@ -41,9 +41,9 @@ export class Candidacy {
    * @param transferred  the leader wants it
    * @returns how many times as long as usual to wait for votes: the voters' disks may be slower than that, and a newer term makes all votes void
    */
-  stand (transferred: boolean): number {
-    if (this.#stands && this.#isOpen) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
-    this.#stands = true
+  campaign (transferred: boolean): number {
+    if (this.#isCampaigning && this.#isOpen) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
+    this.#isCampaigning = true
     this.#transferred = transferred
     this.#votes.clear()
     return 2 ** this.#undecided
@@ -51,12 +51,12 @@ export class Candidacy {
 
   /** Somebody else leads or may, or its log has lost something: votes for it count for nothing. */
   withdraw (): void {
-    this.#stands = false
+    this.#isCampaigning = false
   }
 
   /** There is a leader. */
   decided (): void {
-    this.#stands = false
+    this.#isCampaigning = false
     this.#undecided = 0
   }
 
@@ -64,9 +64,9 @@ export class Candidacy {
   ask (): void {
     const { self, role, term, log, configurations: { current } } = this.#raft
     const { lastTerm, endOffset } = log
-    const answers = role === 'pre-candidate' ? this.#preVotes : this.#votes
+    const votes = role === 'pre-candidate' ? this.#preVotes : this.#votes
     for (const to of membersOf(current)) {
-      if (to === self || !isVoter(current, to) || answers.has(to)) continue
+      if (to === self || !isVoter(current, to) || votes.has(to)) continue
       if (role === 'pre-candidate') {
         this.#raft.send({
           kind: 'pre-vote',
@@ -106,7 +106,7 @@ export class Candidacy {
   /** What came of it: `electable` would be elected if it stood now; undefined: nothing yet. */
   get outcome (): 'elected' | 'electable' | 'lost' | undefined {
     const { role, configurations: { current } } = this.#raft
-    if (this.#stands && this.#votes.isWon(current)) return 'elected'
+    if (this.#isCampaigning && this.#votes.isWon(current)) return 'elected'
     if (role === 'candidate') return this.#votes.isLost(current) ? 'lost' : undefined
     if (role !== 'pre-candidate') return undefined
     return this.#preVotes.isLost(current) ? 'lost' : this.#preVotes.isWon(current) ? 'electable' : undefined

@@ -11,7 +11,7 @@ export interface Configuration {
   readonly generation?: number
 }
 
-export const nobody = 0 as MemberId
+export const noMember = 0 as MemberId
 
 export function votersOnly (voters: readonly MemberId[]): Configuration {
   return { voters, outgoing: [], learners: [] }

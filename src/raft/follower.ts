@@ -10,7 +10,7 @@
 import type { Offset, Term } from '../base/domain/ids.ts'
 import type { AppendEntries, Heartbeat, ResetLog } from './messages.ts'
 import type { Member } from './member.ts'
-import { nobody } from './configuration.ts'
+import { noMember } from './configuration.ts'
 
 const none = -1 as Offset
 
@@ -76,9 +76,9 @@ export class Follower {
     }
     if (message.endOffset > log.endOffset) port.append(message.batches, log.endOffset)
     this.#verify(Math.max(from, message.endOffset) as Offset, message.highWatermark)
-    this.#recollect(message.highWatermark)
-    const pending = log.durableEnd < this.#verified
-    if (!pending || message.endOffset === message.offset) this.#answer()
+    this.#checkAmnesiaEnd(message.highWatermark)
+    const awaitsDisk = log.durableEnd < this.#verified
+    if (!awaitsDisk || message.endOffset === message.offset) this.#respond()
   }
 
   /** @returns whether the group goes to sleep; then there is no answer */
@@ -98,7 +98,7 @@ export class Follower {
       return true
     }
     this.#raft.send({
-      kind: 'heartbeat-answered',
+      kind: 'heartbeat-response',
       from: this.#raft.self,
       to: message.from,
       term: this.#raft.term,
@@ -116,7 +116,7 @@ export class Follower {
     const { offset, previousTerm } = message
     if (offset <= log.startOffset || this.#fits(offset, previousTerm)) {
       this.#verify(Math.max(offset, log.startOffset) as Offset, message.highWatermark)
-      this.#answer()
+      this.#respond()
     } else {
       // The leader's log begins with what is committed; what stands here instead, or is missing, never was.
       port.reset(offset, previousTerm, message.state)
@@ -128,7 +128,7 @@ export class Follower {
     // The leader may be another by now: what is committed stays so, and is every leader's.
     this.#raft.advanceHighWatermark(log.endOffset)
     if (log.endOffset > this.#verified) this.#verified = log.endOffset
-    this.#answer()
+    this.#respond()
   }
 
   /** More is durable: the leader is told, once. */
@@ -137,7 +137,7 @@ export class Follower {
     if (this.#verified === none) return
     if (this.#recoveredAt !== none && log.durableEnd >= this.#recoveredAt) this.#raft.caughtUp()
     this.#advance()
-    if (Math.min(this.#verified, log.durableEnd) > this.#acknowledged) this.#answer()
+    if (Math.min(this.#verified, log.durableEnd) > this.#acknowledged) this.#respond()
   }
 
   /** What it was told before about how to recover is about an earlier loss. */
@@ -186,7 +186,7 @@ export class Follower {
    * watermark of then; under load the newest one is always a little ahead. It says all only if the leader had committed in its own
    * term, which shows when the entry below it is here. And heartbeats do not tell all of it.
    */
-  #recollect (leadersHighWatermark: Offset): void {
+  #checkAmnesiaEnd (leadersHighWatermark: Offset): void {
     const { amnesia, log, term } = this.#raft
     if (!amnesia || this.#recoveredAt !== none) return
     if (this.#mark === none) this.#mark = leadersHighWatermark
@@ -198,9 +198,9 @@ export class Follower {
     if (log.durableEnd >= mark) this.#raft.caughtUp()
   }
 
-  #answer (): void {
+  #respond (): void {
     const { self: from, leader: to, term, log } = this.#raft
-    if (to === nobody || this.#verified === none) return
+    if (to === noMember || this.#verified === none) return
     const endOffset = Math.min(this.#verified, log.durableEnd) as Offset
     this.#acknowledged = endOffset
     const amnesia = this.#raft.amnesia || this.#raft.port.isAmnesiaNoted()

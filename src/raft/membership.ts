@@ -16,7 +16,7 @@
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
 import type { MemberId, Offset } from '../base/domain/ids.ts'
-import { type Configuration, isJoint, nobody } from './configuration.ts'
+import { type Configuration, isJoint, noMember } from './configuration.ts'
 import type { Member } from './member.ts'
 import type { Progress } from './progress.ts'
 
@@ -69,7 +69,7 @@ export class Membership {
     const raft = this.#raft
     const { configurations, log, port, self } = raft
     const present = configurations.current
-    if (!configurations.isCommitted(raft.highWatermark) || !log.writable || this.#leader.transferee !== nobody) return
+    if (!configurations.isCommitted(raft.highWatermark) || !log.writable || this.#leader.transferee !== noMember) return
     if (!isJoint(present) && !present.voters.includes(self)) return this.#leader.stepAside()
     const next = this.#next(present)
     if (next === undefined || !this.#isReady(present, next)) return

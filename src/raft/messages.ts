@@ -70,7 +70,7 @@ export interface EntriesAppended extends Between {
   readonly amnesia: boolean
 }
 
-/** From the leader: it is still there. Answered with {@link HeartbeatAnswered}. */
+/** From the leader: it is still there. Answered with {@link HeartbeatResponse}. */
 export interface Heartbeat extends Between {
   readonly kind: 'heartbeat'
   /** At most what the receiver is known to hold. */
@@ -83,8 +83,8 @@ export interface Heartbeat extends Between {
   readonly quiesce: boolean
 }
 
-export interface HeartbeatAnswered extends Between {
-  readonly kind: 'heartbeat-answered'
+export interface HeartbeatResponse extends Between {
+  readonly kind: 'heartbeat-response'
   readonly sentEnd: Offset
   readonly endOffset: Offset
   readonly readRound: number
@@ -117,6 +117,6 @@ export type RaftMessage =
   AppendEntries |
   EntriesAppended |
   Heartbeat |
-  HeartbeatAnswered |
+  HeartbeatResponse |
   ResetLog |
   TimeoutNow

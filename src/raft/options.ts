@@ -33,6 +33,6 @@ export interface RaftOptions {
   readonly limits: RaftLimits
   /** The log has lost (`surely`), or may have lost (`maybe`), what this member once acknowledged: see {@link Amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
-  /** See {@link Raft.meant}; nobody by default. */
-  readonly meant?: readonly MemberId[]
+  /** See {@link Raft.intendedMembers}; nobody by default. */
+  readonly intendedMembers?: readonly MemberId[]
 }

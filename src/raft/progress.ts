@@ -25,7 +25,7 @@ export class Progress {
   /** Where the next message begins. In `replicate` everything below was sent. */
   next: Offset
   /** The probe, or the reset, was sent: no other before a heartbeat came through. */
-  asked = false
+  isProbeInFlight = false
   /** Batches are being read from disk. */
   loading = false
   /** It was heard of since the last check of the quorum. */
@@ -65,14 +65,14 @@ export class Progress {
     this.next = next
     // A member that lost what it had (its disk was not synced, as its log is set) holds less than it once said.
     if (next < this.match) this.match = next
-    this.asked = false
+    this.isProbeInFlight = false
     this.inflights.clear()
   }
 
   becomeReplicate (next: Offset): void {
     this.state = 'replicate'
     this.next = next
-    this.asked = false
+    this.isProbeInFlight = false
     this.inflights.clear()
   }
 

@@ -18,7 +18,7 @@
 import { assert } from '../base/assert.ts'
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import { Candidacy } from './candidacy.ts'
-import { isJoint, isOnlyVoter, isVoter, membersOf, nobody } from './configuration.ts'
+import { isJoint, isOnlyVoter, isVoter, membersOf, noMember } from './configuration.ts'
 import type { Configurations } from './configurations.ts'
 import { Follower } from './follower.ts'
 import { Amnesia } from './amnesia.ts'
@@ -43,16 +43,16 @@ export class Raft implements Member {
 
   role: Role = 'follower'
   /** Of this term, as far as it is known; 0: nobody. */
-  leader: MemberId = nobody
+  leader: MemberId = noMember
   /** Exclusive. */
   highWatermark: Offset
   /** Who is to be in the group, as the controller means it: whom a member that knows nobody calls out to. */
-  meant: readonly MemberId[]
+  intendedMembers: readonly MemberId[]
   /**
    * The other voter of a group that is certain to have two; 0: it has not. All that was committed was on both disks, so who
    * has surely lost its log votes for the other one. Not for anybody else: who left the group before may lack some of it.
    */
-  otherOfTwo: MemberId = nobody
+  otherOfTwo: MemberId = noMember
   /** Nothing happens in the group: no ticks are needed until something does. See docs/internals/raft.md. */
   quiescent = false
 
@@ -66,7 +66,7 @@ export class Raft implements Member {
   /** Nodes that the links call gone. A message from one does not change that: it may have been sent before. */
   readonly #down = new Set<MemberId>()
   /** Election timeouts in a row in which it could not lead, and heard nobody who does. */
-  #unled = 0
+  #leaderlessTimeouts = 0
   readonly #amnesia: Amnesia
 
   constructor (options: RaftOptions) {
@@ -77,7 +77,7 @@ export class Raft implements Member {
     this.configurations = options.configurations
     this.timing = options.timing
     this.limits = options.limits
-    this.meant = options.meant ?? []
+    this.intendedMembers = options.intendedMembers ?? []
     this.#hardState = new HardState(options.port, options.term, options.vote)
     this.highWatermark = options.highWatermark
     this.configurations.commit(options.highWatermark)
@@ -111,7 +111,7 @@ export class Raft implements Member {
 
   /** Batches may be appended here now. */
   get canAppend (): boolean {
-    return this.#leading !== undefined && this.#leading.transferee === nobody && this.log.writable
+    return this.#leading !== undefined && this.#leading.transferee === noMember && this.log.writable
   }
 
   // ---- what happens
@@ -119,7 +119,7 @@ export class Raft implements Member {
   /** One unit of the Raft clock has passed. */
   tick (): void {
     if (this.quiescent) return
-    this.#amnesia.tick(this.configurations.current, this.meant, this.log)
+    this.#amnesia.tick(this.configurations.current, this.intendedMembers, this.log)
     if (this.#leading !== undefined) {
       this.#leading.tick()
       return
@@ -142,15 +142,15 @@ export class Raft implements Member {
 
   /** The first to try in a new group, or the one that led before a restart: whoever asks at once spares all others their timeout. */
   campaignSoon (): void {
-    if (this.role === 'follower' && this.leader === nobody) this.#timeout = this.#elapsed + 1
+    if (this.role === 'follower' && this.leader === noMember) this.#timeout = this.#elapsed + 1
   }
 
   step (message: RaftMessage): void {
     assert(message.to === this.self, 'a message reaches the member it was sent to')
     this.#amnesia.heard(message.from)
-    if (message.kind === 'pre-vote') return this.#answerPreVote(message)
+    if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
-    if (message.term < this.term) return this.#refuseOldTerm(message)
+    if (message.term < this.term) return this.#rejectOldTerm(message)
     // A follower that sleeps is woken by its leader alone, or by a newer term: by a late vote it would wait for heartbeats that a leader asleep does not send.
     if (this.#leading !== undefined) this.wake()
     const tentative = message.kind === 'pre-voted' && message.granted
@@ -158,12 +158,12 @@ export class Raft implements Member {
       // The vote is saved together with the term: one write.
       const vote = message.kind === 'vote' && this.#mayVoteFor(message) && this.#isUpToDate(message)
         ? message.from
-        : nobody
-      this.becomeFollower(message.term, nobody, vote)
+        : noMember
+      this.becomeFollower(message.term, noMember, vote)
     }
     switch (message.kind) {
       case 'vote':
-        this.#answerVote(message)
+        this.#respondToVote(message)
         break
       case 'pre-voted':
       case 'voted':
@@ -172,13 +172,13 @@ export class Raft implements Member {
       case 'append-entries':
       case 'heartbeat':
       case 'reset-log':
-        this.#hearLeader(message.from)
+        this.#followLeader(message.from)
         if (message.kind === 'append-entries') this.#follower.append(message)
         else if (message.kind === 'reset-log') this.#follower.reset(message)
         else this.#heartbeat(message)
         break
       case 'entries-appended':
-      case 'heartbeat-answered':
+      case 'heartbeat-response':
         this.#leading?.step(message)
         break
       case 'timeout-now':
@@ -218,7 +218,7 @@ export class Raft implements Member {
     // A leader may not go on in its term: two different batches could stand at one (offset, term). Nor may who wants to lead:
     // it was, or will be, voted for because of what is gone.
     if (this.#leading !== undefined) this.#leading.stepAside()
-    else if (this.role !== 'follower') this.becomeFollower(this.term, nobody)
+    else if (this.role !== 'follower') this.becomeFollower(this.term, noMember)
     // A leader may have committed what only others hold; and unless each write is synced, what was committed may be lost here.
     this.highWatermark = Math.min(this.highWatermark, this.log.endOffset) as Offset
   }
@@ -249,7 +249,7 @@ export class Raft implements Member {
       this.#leading.peerStatus(member, up)
     } else if (!up && member === this.leader) {
       this.wake()
-      this.leader = nobody
+      this.leader = noMember
       this.#elapsed = 0
       this.#timeout = 1 + Math.floor(this.port.random() * this.timing.heartbeatTicks * 2)
     }
@@ -261,7 +261,7 @@ export class Raft implements Member {
     this.#hardState.send(message)
   }
 
-  becomeFollower (term: Term, leader: MemberId, vote = nobody): void {
+  becomeFollower (term: Term, leader: MemberId, vote = noMember): void {
     this.wake()
     this.#leading = undefined
     this.#follow(leader)
@@ -319,7 +319,7 @@ export class Raft implements Member {
 
   /** Its log takes batches; or nobody's seems to, and with a leader there are at least reads. */
   get #canLead (): boolean {
-    return this.log.writable || (this.log.full && this.#unled >= fullTimeouts)
+    return this.log.writable || (this.log.full && this.#leaderlessTimeouts >= fullTimeouts)
   }
 
   /**
@@ -329,13 +329,13 @@ export class Raft implements Member {
    */
   #mayVoteFor (candidate: PreVote | Vote): boolean {
     if (this.#amnesia.isSure && candidate.from === this.otherOfTwo) return true
-    return (!this.amnesia || this.#amnesia.favours(candidate)) &&
+    return (!this.amnesia || this.#amnesia.prefers(candidate)) &&
       this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
   }
 
   /** A leader is there: who asks for votes now was only cut off from it. */
   get #hearsFromLeader (): boolean {
-    return this.timing.checkQuorum && this.leader !== nobody &&
+    return this.timing.checkQuorum && this.leader !== noMember &&
       (this.role === 'leader' || this.#elapsed < this.timing.electionTicks)
   }
 
@@ -351,11 +351,11 @@ export class Raft implements Member {
 
   #beginElection (role: 'pre-candidate' | 'candidate', transferred: boolean): void {
     this.role = role
-    this.leader = nobody
+    this.leader = noMember
     this.#elapsed = 0
     this.#drawTimeout()
     if (role === 'candidate') {
-      this.#timeout *= this.#candidacy.stand(transferred)
+      this.#timeout *= this.#candidacy.campaign(transferred)
       this.#remember(this.term + 1 as Term, this.self)
     } else {
       this.#candidacy.prepare()
@@ -369,15 +369,15 @@ export class Raft implements Member {
    * nobody votes for: a leader that sleeps answers with a heartbeat, and voters that sleep learn that this one leads no more.
    */
   #callOut (): void {
-    this.#unled++
+    this.#leaderlessTimeouts++
     this.#elapsed = 0
     this.#drawTimeout()
-    this.#follow(nobody)
+    this.#follow(noMember)
     const known = membersOf(this.configurations.current)
-    const members = known.includes(this.self) ? known : this.meant
+    const members = known.includes(this.self) ? known : this.intendedMembers
     if (!members.includes(this.self)) return
     // Amnesia waits for a word of everybody who may have a vote, also of those who do not know this member.
-    for (const to of this.amnesia ? new Set([...members, ...this.meant]) : members) {
+    for (const to of this.amnesia ? new Set([...members, ...this.intendedMembers]) : members) {
       if (to !== this.self) {
         this.send({
           kind: 'pre-vote',
@@ -396,7 +396,7 @@ export class Raft implements Member {
     return !isLonger(this.log, message)
   }
 
-  #answerPreVote (message: PreVote): void {
+  #respondToPreVote (message: PreVote): void {
     // Who may not lead calls out with an empty log.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
     // The group sleeps here and not there: a word of the leader puts that right.
@@ -405,7 +405,7 @@ export class Raft implements Member {
       if (message.from === this.leader) {
         // It restarted or gave up, and leads no more: nobody must sleep on in the belief that it does.
         this.wake()
-        this.leader = nobody
+        this.leader = noMember
       } else if (this.#hearsFromLeader) return
     }
     // Of two that ask at the same moment, with the same log, one lets the other win: else both stand, and neither is elected.
@@ -423,8 +423,8 @@ export class Raft implements Member {
     })
   }
 
-  #answerVote (message: Vote): void {
-    const free = this.vote === message.from || (this.vote === nobody && this.leader === nobody)
+  #respondToVote (message: Vote): void {
+    const free = this.vote === message.from || (this.vote === noMember && this.leader === noMember)
     const granted = free && this.#mayVoteFor(message) && this.#isUpToDate(message)
     if (granted) {
       this.#elapsed = 0
@@ -442,14 +442,14 @@ export class Raft implements Member {
     switch (this.#candidacy.outcome) {
       case 'elected':
         if (this.#canLead) this.#becomeLeader()
-        else this.becomeFollower(this.term, nobody)
+        else this.becomeFollower(this.term, noMember)
         break
       case 'electable':
         this.#beginElection('candidate', false)
         break
       // The next try comes with the timeout, or from somebody else.
       case 'lost':
-        this.#follow(nobody)
+        this.#follow(noMember)
     }
   }
 
@@ -462,7 +462,7 @@ export class Raft implements Member {
   #becomeLeader (): void {
     this.role = 'leader'
     this.leader = this.self
-    this.#unled = 0
+    this.#leaderlessTimeouts = 0
     this.#candidacy.decided()
     this.#leading = new Leader(this)
     this.#leading.begin()
@@ -470,14 +470,14 @@ export class Raft implements Member {
 
   // ---- words of others
 
-  #refuseOldTerm (message: RaftMessage): void {
+  #rejectOldTerm (message: RaftMessage): void {
     switch (message.kind) {
       // Who leads or wants to lead in an older term learns of the newer one.
       case 'append-entries':
       case 'heartbeat':
       case 'reset-log':
         this.send({
-          kind: 'heartbeat-answered',
+          kind: 'heartbeat-response',
           from: this.self,
           to: message.from,
           term: this.term,
@@ -493,14 +493,14 @@ export class Raft implements Member {
     }
   }
 
-  #hearLeader (from: MemberId): void {
+  #followLeader (from: MemberId): void {
     assert(this.role !== 'leader', 'a term has one leader')
     if (this.role !== 'follower' || this.leader !== from) {
       this.wake()
       this.#follow(from)
       this.#drawTimeout()
     }
-    this.#elapsed = this.#unled = 0
+    this.#elapsed = this.#leaderlessTimeouts = 0
     this.#candidacy.decided()
     this.#amnesia.heardLeader()
   }

@@ -11,7 +11,7 @@
  *                       48 pieces u32        | 52 bytes of each piece u32 … | pieces …
  *  entries-appended     16 endOffset f64     | 24 offset f64        | 32 hintTerm i32     flag: 1 rejected, 2 amnesia
  *  heartbeat            16 highWatermark f64 | 24 sentEnd f64       | 32 readRound f64    flag: quiesce
- *  heartbeat-answered   16 sentEnd f64       | 24 endOffset f64     | 32 readRound f64
+ *  heartbeat-response   16 sentEnd f64       | 24 endOffset f64     | 32 readRound f64
  *  reset-log            16 offset f64        | 24 highWatermark f64 | 32 previousTerm i32 | 36 state …
  *  timeout-now
  * ```
@@ -29,7 +29,7 @@ const Code = {
   'append-entries': 5,
   'entries-appended': 6,
   heartbeat: 7,
-  'heartbeat-answered': 8,
+  'heartbeat-response': 8,
   'reset-log': 9,
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
@@ -96,7 +96,7 @@ export function writeRaftMessage (message: RaftMessage, bytes: Uint8Array, view:
       view.setFloat64(offset + 24, message.sentEnd, true)
       view.setFloat64(offset + 32, message.readRound, true)
       break
-    case 'heartbeat-answered':
+    case 'heartbeat-response':
       view.setFloat64(offset + 16, message.sentEnd, true)
       view.setFloat64(offset + 24, message.endOffset, true)
       view.setFloat64(offset + 32, message.readRound, true)
@@ -194,7 +194,7 @@ function readKind (
   }
   const second = view.getFloat64(start + 24, true) as Offset
   if (!isOffset(second)) return undefined
-  if (code === Code.heartbeat || code === Code['heartbeat-answered'] || code === Code['append-entries']) {
+  if (code === Code.heartbeat || code === Code['heartbeat-response'] || code === Code['append-entries']) {
     const third = view.getFloat64(start + 32, true) as Offset
     if (!isOffset(third)) return undefined
     if (code === Code.heartbeat) {
@@ -209,8 +209,8 @@ function readKind (
         quiesce: flag
       }
     }
-    if (code === Code['heartbeat-answered']) {
-      return { kind: 'heartbeat-answered', from, to, term, sentEnd: first, endOffset: second, readRound: third }
+    if (code === Code['heartbeat-response']) {
+      return { kind: 'heartbeat-response', from, to, term, sentEnd: first, endOffset: second, readRound: third }
     }
     const previousTerm = view.getInt32(start + 40, true) as Term
     const entryTerm = view.getInt32(start + 44, true) as Term

@@ -14,7 +14,7 @@ export const ControlType = {
   deliver: 1001,
   change: 1002,
   end: 1003,
-  carried: 1004,
+  relocated: 1004,
   /** Stands in no log: an answer to a client has it in place of hidden batches. */
   filler: 1005,
   /** Stands for a batch of an idempotent producer whose messages were all there already. */

@@ -26,7 +26,7 @@ export class ValueBatch {
   }
 
   add (value: Uint8Array): void {
-    this.#makeRoom(recordBytesMax + value.length)
+    this.#ensureCapacity(recordBytesMax + value.length)
     const delta = this.#count++
     // Attributes, the time after the batch's, no key, no headers: a byte each.
     this.#varint(4 + varintLength(delta) + varintLength(value.length) + value.length)
@@ -60,7 +60,7 @@ export class ValueBatch {
     this.#count = 0
   }
 
-  #makeRoom (bytes: number): void {
+  #ensureCapacity (bytes: number): void {
     if (this.#end + bytes <= this.#bytes.length) return
     const larger = new Uint8Array(Math.max(this.#end + bytes, this.#bytes.length * 2))
     larger.set(this.#bytes.subarray(0, this.#end))

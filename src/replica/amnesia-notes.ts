@@ -1,6 +1,6 @@
 /**
  * Notes that a log lost something that was acknowledged (`surely`), or may have (`maybe`), and was not made whole again by the other
- * replicas yet; or that it is to be given up (`astray`). They are empty files beside the log's folder: what is removed with it would be
+ * replicas yet; or that it is to be given up (`diverged`). They are empty files beside the log's folder: what is removed with it would be
  * forgotten too soon. Beside them stands the folder of a damaged log that was given up: until the log is whole again it may be the last
  * copy of something.
  */
@@ -19,9 +19,9 @@ export interface AmnesiaBegun extends Message {
   readonly noted: boolean
 }
 
-/** What {@link AmnesiaNotes.astray} came to. */
-export interface LogAstray extends Message {
-  readonly kind: 'log-astray'
+/** What {@link AmnesiaNotes.diverged} came to. */
+export interface LogDiverged extends Message {
+  readonly kind: 'log-diverged'
   readonly noted: boolean
 }
 
@@ -73,7 +73,7 @@ export class AmnesiaNotes {
     await this.#disk.removeFolder(this.damagedDirectory)
     await this.#disk.remove(this.#path('surely'))
     await this.#disk.remove(this.#path('maybe'))
-    await this.#disk.remove(this.#astrayPath)
+    await this.#disk.remove(this.#divergedPath)
   }
 
   /** Where a damaged log that was given up waits. */
@@ -87,22 +87,22 @@ export class AmnesiaNotes {
       this.#next(async () => await this.write('maybe'), noted => post({ kind: 'amnesia-begun', noted } as AmnesiaBegun))
   }
 
-  /** The log contradicts what its group has, and is to be given up. Posts `log-astray` once that is durable. */
-  readonly astray: Effect = {
+  /** The log contradicts what its group has, and is to be given up. Posts `log-diverged` once that is durable. */
+  readonly diverged: Effect = {
     run: post =>
       this.#next(
-        async () => await this.#create(this.#astrayPath),
-        noted => post({ kind: 'log-astray', noted } as LogAstray)
+        async () => await this.#create(this.#divergedPath),
+        noted => post({ kind: 'log-diverged', noted } as LogDiverged)
       )
   }
 
-  async isAstray (): Promise<boolean> {
-    return await this.#disk.stat(this.#astrayPath) !== undefined
+  async isDiverged (): Promise<boolean> {
+    return await this.#disk.stat(this.#divergedPath) !== undefined
   }
 
   /** The log was given up. Durable with the next sync of the folder: given up twice it is gone no less. */
-  async removeAstray (): Promise<void> {
-    await this.#disk.remove(this.#astrayPath)
+  async removeDiverged (): Promise<void> {
+    await this.#disk.remove(this.#divergedPath)
   }
 
   /** The log is whole again. Posts {@link AmnesiaOver}. */
@@ -126,7 +126,7 @@ export class AmnesiaNotes {
     })
   }
 
-  get #astrayPath (): string {
+  get #divergedPath (): string {
     return `${this.#directory}.astray`
   }
 

@@ -4,7 +4,7 @@
  */
 import type { Effect, Message } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
-import type { AmnesiaBegun, AmnesiaOver, LogAstray } from './amnesia-notes.ts'
+import type { AmnesiaBegun, AmnesiaOver, LogDiverged } from './amnesia-notes.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
 interface NoteAgain extends Message {
@@ -13,12 +13,12 @@ interface NoteAgain extends Message {
 const noteAgain: NoteAgain = { kind: 'note-again' }
 const noteRetryMs = 1000
 
-export type AmnesiaMessage = AmnesiaBegun | AmnesiaOver | NoteAgain | LogAstray
+export type AmnesiaMessage = AmnesiaBegun | AmnesiaOver | NoteAgain | LogDiverged
 
 export interface AmnesiaEffects {
   readonly begun: Effect
   readonly over: Effect
-  readonly astray: Effect
+  readonly diverged: Effect
 }
 
 export class ReplicaAmnesia {
@@ -27,7 +27,7 @@ export class ReplicaAmnesia {
   lasts: boolean
   /** A note on disk says so, or did a moment ago. */
   noted: boolean
-  #astrayAt: Offset | undefined
+  #divergedAt: Offset | undefined
 
   /** @param notes  undefined: nothing is noted anywhere */
   constructor (notes: AmnesiaEffects | undefined, lasts: boolean, noted: boolean) {
@@ -53,12 +53,12 @@ export class ReplicaAmnesia {
    * lost that at once. What goes on is theirs: this log is given up, and comes again from them.
    * @throws when there are no notes by which the next start would know
    */
-  stray (offset: Offset, out: Outbox): void {
+  diverge (offset: Offset, out: Outbox): void {
     if (this.#notes === undefined) {
       throw new Error(`what is committed is never cut: the leader has something else at offset ${offset}`)
     }
-    if (this.#astrayAt === undefined) out.effect(this.#notes.astray)
-    this.#astrayAt = offset
+    if (this.#divergedAt === undefined) out.effect(this.#notes.diverged)
+    this.#divergedAt = offset
   }
 
   /** @throws when the log is to be given up: the actor is restarted, and begins anew */
@@ -76,13 +76,13 @@ export class ReplicaAmnesia {
       case 'note-again':
         out.effect(this.lasts ? this.#notes!.begun : this.#notes!.over)
         break
-      case 'log-astray':
+      case 'log-diverged':
         if (!message.noted) {
-          this.#astrayAt = undefined
+          this.#divergedAt = undefined
           break
         }
         throw new Error(
-          `the leader has something else at offset ${this.#astrayAt}, which was committed here: others have lost it, and this log is given up`
+          `the leader has something else at offset ${this.#divergedAt}, which was committed here: others have lost it, and this log is given up`
         )
     }
   }

@@ -14,7 +14,7 @@ export interface AnnouncementsOptions {
 export class Announcements {
   readonly #options: AnnouncementsOptions
   /** What was told last. */
-  #told = ''
+  #lastSent = ''
   #version = -1
   /** Voters, the leader too, as of the last look. */
   inSyncCount = 0
@@ -44,9 +44,9 @@ export class Announcements {
     this.inSyncCount = inSync.length
     const { voters } = replica.committedConfiguration
     const joint = !replica.settled
-    const news = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation}`
-    if (!again && news === this.#told) return
-    this.#told = news
+    const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation}`
+    if (!again && summary === this.#lastSent) return
+    this.#lastSent = summary
     out.tell<LeaderElected>(controller, {
       kind: 'leader-elected',
       topicId,

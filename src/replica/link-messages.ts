@@ -84,8 +84,8 @@ export interface AskPartition extends Request {
   readonly kind: 'ask-partition'
   readonly to: MemberId
   readonly group: RaftGroupKey
-  /** Of a kind in {@link ForeignKinds}. Its own `replyTo` and `correlation`, if it has them, stay here. */
-  readonly question: Message
+  /** Of a kind in {@link RemoteKinds}. Its own `replyTo` and `correlation`, if it has them, stay here. */
+  readonly body: Message
   /** How long the replica may take; at most 10 minutes count. */
   readonly waitMs: number
 }
@@ -111,8 +111,8 @@ export type Place =
 export interface AskLeader extends Request {
   readonly kind: 'ask-leader'
   readonly place: Place
-  /** Of a kind in {@link ForeignKinds}, without bytes. */
-  readonly question: Message
+  /** Of a kind in {@link RemoteKinds}, without bytes. */
+  readonly body: Message
   /** How long the leader may take. */
   readonly waitMs: number
 }
@@ -123,21 +123,21 @@ export interface TopicUnknown extends Reply {
 }
 
 /** From the links that an answer reached to those of the thread that asked. */
-export interface PartitionAnswered extends Message {
-  readonly kind: 'partition-answered'
-  readonly life: number
+export interface PartitionReply extends Message {
+  readonly kind: 'partition-reply'
+  readonly incarnation: number
   readonly number: number
   /** Without `correlation`. Not checked yet. */
   readonly reply: Message
 }
 
 /** What a partition may be asked or told by other brokers, and what it answers, by kind. Nothing else reaches an actor. */
-export type ForeignKinds = ReadonlyMap<string, ForeignKind>
-export interface ForeignKind {
+export type RemoteKinds = ReadonlyMap<string, RemoteKind>
+export interface RemoteKind {
   /** Looks at all fields but `kind`. */
-  readonly isWhole: (message: object) => boolean
+  readonly isValid: (message: object) => boolean
   /** The kind of its answer; undefined: it has none. */
-  readonly answer?: string
+  readonly replyKind?: string
 }
 
 export type PeersMessage =
@@ -148,4 +148,4 @@ export type PeersMessage =
   PeerStatus |
   AskPartition |
   TellPartition |
-  PartitionAnswered
+  PartitionReply

@@ -30,7 +30,7 @@ export interface StateMachine<Entry> {
 /** Told once. False: the decision is lost, or nobody knows; whoever asked asks again. */
 export type Decided = (committed: boolean, out: Outbox) => void
 
-export interface PendingBatch<Entry> {
+export interface UncommittedBatch<Entry> {
   /** Exclusive. */
   readonly endOffset: Offset
   /** Called when they are committed: before a replica has heard of that, it may hold all that follows its snapshot. */
@@ -43,7 +43,7 @@ type Snapshot = readonly [form: string, offset: Offset, ...state: unknown[]]
 
 export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements DerivedState {
   readonly machine: Machine
-  #pending: Array<PendingBatch<Entry>> = []
+  #uncommitted: Array<UncommittedBatch<Entry>> = []
   /** Those before it were applied. */
   #head = 0
   #appliedEnd = 0 as Offset
@@ -60,12 +60,12 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 
   /** Exclusive: where the newest entry ends, committed or not. Raft's own batches do not count. */
   get end (): Offset {
-    return this.#pending.at(-1)?.endOffset ?? this.#appliedEnd
+    return this.#uncommitted.at(-1)?.endOffset ?? this.#appliedEnd
   }
 
   /** Batches that wait for their commit. */
-  get pendingCount (): number {
-    return this.#pending.length - this.#head
+  get uncommittedCount (): number {
+    return this.#uncommitted.length - this.#head
   }
 
   /** A batch of the log as it is read at a start, or as a follower gets it. Borrowed. */
@@ -76,38 +76,38 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     this.add({ endOffset, entries: isControl(batch, 0) ? () => [] : entriesOf(batch), decided: [] })
   }
 
-  add (batch: PendingBatch<Entry>): void {
-    assert(batch.endOffset > (this.#pending.at(-1)?.endOffset ?? this.#appliedEnd), 'batches follow one another')
-    this.#pending.push(batch)
+  add (batch: UncommittedBatch<Entry>): void {
+    assert(batch.endOffset > (this.#uncommitted.at(-1)?.endOffset ?? this.#appliedEnd), 'batches follow one another')
+    this.#uncommitted.push(batch)
   }
 
   /** Waits with the newest batch. @returns false: no batch waits */
   join (decided: Decided): boolean {
-    const batch = this.#pending.at(-1)
-    if (batch === undefined || this.pendingCount === 0) return false
+    const batch = this.#uncommitted.at(-1)
+    if (batch === undefined || this.uncommittedCount === 0) return false
     batch.decided.push(decided)
     return true
   }
 
   /** Entries that wait for their commit, in order: for what may be guessed before anything is known to be committed. */
-  *pending (): Generator<Entry> {
-    for (const batch of this.#pending.slice(this.#head)) yield* batch.entries()
+  *uncommitted (): Generator<Entry> {
+    for (const batch of this.#uncommitted.slice(this.#head)) yield* batch.entries()
   }
 
   /** Applies what is committed. @returns who waited for that */
   commit (highWatermark: Offset): Decided[] {
     const decided: Decided[] = []
     for (
-      let batch = this.#pending[this.#head];
+      let batch = this.#uncommitted[this.#head];
       batch !== undefined && batch.endOffset <= highWatermark;
-      batch = this.#pending[++this.#head]
+      batch = this.#uncommitted[++this.#head]
     ) {
       for (const entry of batch.entries()) this.machine.apply(entry)
       this.#appliedEnd = batch.endOffset
       decided.push(...batch.decided)
     }
-    if (this.#head * 2 >= this.#pending.length) {
-      this.#pending.splice(0, this.#head)
+    if (this.#head * 2 >= this.#uncommitted.length) {
+      this.#uncommitted.splice(0, this.#head)
       this.#head = 0
     }
     return decided
@@ -115,16 +115,16 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 
   /** The log ends at `end` now. What was applied stays so: the disks of others may hold what this one has lost, and it comes again. */
   truncate (end: Offset): void {
-    const isGone = ({ endOffset }: PendingBatch<Entry>): boolean => endOffset > end || endOffset <= this.#appliedEnd
-    const keep = this.#pending.findIndex((batch, index) => index >= this.#head && isGone(batch))
-    if (keep >= 0) this.#pending.splice(keep)
+    const isGone = ({ endOffset }: UncommittedBatch<Entry>): boolean => endOffset > end || endOffset <= this.#appliedEnd
+    const keep = this.#uncommitted.findIndex((batch, index) => index >= this.#head && isGone(batch))
+    if (keep >= 0) this.#uncommitted.splice(keep)
   }
 
   /** Takes out who waits for their commit: their answers must not come by the word of another leader. */
   takeDecided (): Decided[] {
     const decided: Decided[] = []
     // Those of batches before the head were told.
-    for (const batch of this.#pending.slice(this.#head)) {
+    for (const batch of this.#uncommitted.slice(this.#head)) {
       decided.push(...batch.decided)
       batch.decided = []
     }

@@ -74,7 +74,7 @@ export class LogTrimming {
   }
 
   /** Whether {@link trim} has work to do even if nothing more is appended. */
-  get isPending (): boolean {
+  get hasWork (): boolean {
     if (this.#snapshot !== undefined) return true
     // A follower whose log ends with Raft's own batches waits for the next entry, which starts the rounds again.
     const { log, role } = this.#replica
@@ -108,7 +108,7 @@ export class LogTrimming {
     const start = Math.min(log.oldestSnapshotOffset - (this.#options.compaction?.overhead ?? 0), highWatermark)
     const moves = start > log.logStartOffset
     if (moves) log.deleteBefore(start as Offset, out)
-    return moves || this.isPending
+    return moves || this.hasWork
   }
 
   get #isDue (): boolean {

@@ -1,6 +1,6 @@
 /** What a replica is made of, and what it tells whoever made it. */
 import type { ActorId, RaftGroupKey, MemberId } from '../base/domain/ids.ts'
-import type { Chance } from '../base/prng.ts'
+import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { RaftLimits, RaftTiming } from '../raft/options.ts'
 import type { ReplicaState } from './replica-state.ts'
@@ -22,7 +22,7 @@ export interface ReplicaOptions {
   readonly votes: ActorId
   /** The links to other brokers of this thread. */
   readonly peers: ActorId
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits
   readonly readEntries: ReadEntries
@@ -34,7 +34,7 @@ export interface ReplicaOptions {
   /** By every member, whatever its settings: what is committed is never lost. */
   readonly alwaysSynced: boolean
   /** Who is to be in the group, as the controller means it: a member with amnesia that remembers none of them waits for their word. */
-  readonly meant?: readonly MemberId[]
+  readonly intendedMembers?: readonly MemberId[]
   readonly notes?: AmnesiaEffects
   /** There is a note of it. */
   readonly noted?: boolean

@@ -130,8 +130,8 @@ export class PlacedReplica {
     if (!this.#replica.transfer(to, out)) this.#release(out, now)
   }
 
-  /** After anything else that may have moved role, term, group or high watermark. @param look  also who is in sync */
-  follow (out: Outbox, now: number, look = false): void {
+  /** After anything else that may have moved role, term, group or high watermark. @param checksInSync  also who is in sync */
+  follow (out: Outbox, now: number, checksInSync = false): void {
     const { role, term } = this.#replica
     const leads = role === 'leader'
     // While it hands over, whoever waits is told with the others: when it is known who leads.
@@ -139,8 +139,8 @@ export class PlacedReplica {
     if (this.#leads && (!leads || term !== this.#announcements.term)) this.#options.owner.deposed(out)
     if (leads !== this.#leads) this.#options.onLeading(leads)
     this.#leads = leads
-    if (leads && (look || this.#announcements.isDue)) this.#announcements.tell(false, out)
-    if (look) this.#isStuck = leads && this.#replica.isStuck
+    if (leads && (checksInSync || this.#announcements.isDue)) this.#announcements.tell(false, out)
+    if (checksInSync) this.#isStuck = leads && this.#replica.isStuck
     this.#options.owner.advanced(out, now)
   }
 

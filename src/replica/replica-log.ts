@@ -24,10 +24,10 @@ export class ReplicaLog implements RaftLog {
     return this.#log.lastTerm
   }
   get writable (): boolean {
-    return this.#log.refusal === undefined
+    return this.#log.rejection === undefined
   }
   get full (): boolean {
-    return this.#log.refusal === 'full'
+    return this.#log.rejection === 'full'
   }
 
   termAt (offset: Offset): Term | undefined {

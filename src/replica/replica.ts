@@ -15,7 +15,7 @@ import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { Log, LogEvent, LogMessage } from '../log/log.ts'
-import { type Configuration, isJoint, isOnlyVoter, membersOf, nobody } from '../raft/configuration.ts'
+import { type Configuration, isJoint, isOnlyVoter, membersOf, noMember } from '../raft/configuration.ts'
 import { isFollowed, type Target } from '../raft/membership.ts'
 import type { RaftPort } from '../raft/ports.ts'
 import type { Progress } from '../raft/progress.ts'
@@ -91,9 +91,9 @@ export class Replica {
   readonly #votes: ReplicaVotes
   #target: Target | undefined
   /** See {@link Raft.otherOfTwo}. */
-  #otherOfTwo = nobody
+  #otherOfTwo = noMember
   /** The term whose leadership was told the target. */
-  #toldTerm = 0
+  #announcedTerm = 0
   /** What was durable when that was told last: others may count on it. */
   #durableEnd = 0 as Offset
   readonly #damage: ReplicaDamage
@@ -127,7 +127,7 @@ export class Replica {
     return this.#raft?.term ?? 0 as Term
   }
   get leader (): MemberId {
-    return this.#raft?.leader ?? nobody
+    return this.#raft?.leader ?? noMember
   }
   /** It has lost, or may have, what it once acknowledged, and does not hold it again yet. */
   get amnesia (): boolean {
@@ -165,8 +165,8 @@ export class Replica {
 
   /** It is the only voter, and leads as soon as its vote is on disk. Not who lost something: others may have become voters in what is lost. */
   get electsItself (): boolean {
-    const { amnesia, meant = [] } = this.#options
-    const meansOthers = meant.some(member => member !== this.self)
+    const { amnesia, intendedMembers = [] } = this.#options
+    const meansOthers = intendedMembers.some(member => member !== this.self)
     return isOnlyVoter(this.configuration, this.self) &&
       (amnesia === undefined || (amnesia === 'maybe' && !meansOthers))
   }
@@ -182,7 +182,7 @@ export class Replica {
   }
   /** It leads, or led a moment ago, and who does next is not known here: an election or a transfer is under way. */
   get undecided (): boolean {
-    return this.role === 'leader' ? this.#raft!.leading!.transferee !== nobody : this.leader === nobody
+    return this.role === 'leader' ? this.#raft!.leading!.transferee !== noMember : this.leader === noMember
   }
 
   /** It leads, or is the only one there is and has led: nobody else can have committed anything. */
@@ -248,8 +248,8 @@ export class Replica {
   setTarget (target: Target, out: Outbox): void {
     this.#out = out
     this.#target = target
-    this.#toldTerm = 0
-    if (this.#raft !== undefined) this.#raft.meant = target.voters
+    this.#announcedTerm = 0
+    if (this.#raft !== undefined) this.#raft.intendedMembers = target.voters
     this.#settle()
   }
 
@@ -257,7 +257,7 @@ export class Replica {
   setCertainVoters (voters: readonly MemberId[]): void {
     this.#otherOfTwo = voters.length === 2 && voters.includes(this.self)
       ? voters.find(voter => voter !== this.self)!
-      : nobody
+      : noMember
     if (this.#raft !== undefined) this.#raft.otherOfTwo = this.#otherOfTwo
   }
 
@@ -285,7 +285,7 @@ export class Replica {
   /** Stands for election as if the leader of `term` had asked for that, which cannot be asked itself. */
   takeLead (term: Term, out: Outbox): void {
     this.#out = out
-    if (this.#raft !== undefined && this.term === term && this.leader !== nobody) {
+    if (this.#raft !== undefined && this.term === term && this.leader !== noMember) {
       this.#raft.step({ kind: 'timeout-now', from: this.leader, to: this.self, term })
     }
     this.#settle()
@@ -363,7 +363,7 @@ export class Replica {
       case 'amnesia-begun':
       case 'amnesia-over':
       case 'note-again':
-      case 'log-astray':
+      case 'log-diverged':
         this.#amnesia.handle(message as AmnesiaMessage, this.#out)
         return 'none'
       case 'undeliverable':
@@ -385,13 +385,13 @@ export class Replica {
       port: this.#port,
       configurations: state.configurations,
       term: known,
-      vote: known === term ? vote : nobody,
+      vote: known === term ? vote : noMember,
       // A single voter: what its log holds after recovery is committed.
       highWatermark: alone ? log.durableEndOffset : log.highWatermark,
       timing: this.#options.timing,
       limits: this.#options.limits,
       amnesia: alone ? undefined : this.#options.amnesia,
-      ...this.#options.meant === undefined ? {} : { meant: this.#options.meant }
+      ...this.#options.intendedMembers === undefined ? {} : { intendedMembers: this.#options.intendedMembers }
     })
     raft.otherOfTwo = this.#otherOfTwo
     if (alone) raft.campaign()
@@ -431,7 +431,7 @@ export class Replica {
         break
       case 'ready':
         // What is wanted of the group could not be written down before.
-        this.#toldTerm = 0
+        this.#announcedTerm = 0
         if (this.#raft?.isOnlyVoter === true) this.#raft.campaign()
         break
       case 'broken':
@@ -462,8 +462,8 @@ export class Replica {
     if (raft.highWatermark > this.log.highWatermark) this.log.advanceHighWatermark(raft.highWatermark)
     // What has no number was wanted by who led then; whoever leads next may have wanted something else since.
     if (raft.leading === undefined && this.#target?.generation === undefined) this.#target = undefined
-    if (raft.leading !== undefined && this.#target !== undefined && this.#toldTerm !== raft.term) {
-      this.#toldTerm = raft.term
+    if (raft.leading !== undefined && this.#target !== undefined && this.#announcedTerm !== raft.term) {
+      this.#announcedTerm = raft.term
       raft.leading.setTarget(this.#target)
     }
     if (this.#ticking || raft.quiescent || (raft.leading !== undefined && raft.leading.progress.size === 0)) return
@@ -490,7 +490,7 @@ export class Replica {
       truncate: end => this.log.truncate(end, this.#out),
       stray: offset => {
         assert(!this.#options.alwaysSynced, 'what is committed is never cut')
-        this.#amnesia.stray(offset, this.#out)
+        this.#amnesia.diverge(offset, this.#out)
       },
       load: (to, offset, endOffset, bytesMax) => this.#out.effect(this.#load(to, offset, endOffset, bytesMax)),
       snapshot: () => {
@@ -503,7 +503,7 @@ export class Replica {
         this.log.restart({ offset, previousTerm, states }, this.#out)
       },
       isAmnesiaNoted: () => this.#amnesia.noted,
-      random: () => this.#options.chance.next()
+      random: () => this.#options.random.next()
     }
   }
 

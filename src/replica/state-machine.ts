@@ -38,18 +38,18 @@ export interface Decisions<Entry> {
 export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
   readonly entries: LogEntries<Entry, Machine>
   /** Whether it leads also while its disk is full: what it knows can be read. Its owner asks {@link StateMachineHost.canDecide} before every decision. */
-  readonly leadsWithoutRoom?: () => boolean
+  readonly leadsWithFullDisk?: () => boolean
   /** It leads, and all that earlier leaders committed is in the machine. */
   readonly led: (out: Outbox, now: number) => void
   /** It leads no more. Everybody who waited for a decision has been told. */
   readonly deposed: (out: Outbox) => void
 }
 
-interface MachineUpkeep extends Message {
-  readonly kind: 'machine-upkeep'
+interface MachineMaintenance extends Message {
+  readonly kind: 'machine-maintenance'
 }
-const upkeep: MachineUpkeep = { kind: 'machine-upkeep' }
-const upkeepMs = 1000
+const maintenance: MachineMaintenance = { kind: 'machine-maintenance' }
+const maintenanceMs = 1000
 /** Decisions and reads that may wait. */
 const waitingMax = 50_000
 /** What one turn decides goes into one batch, up to this size. */
@@ -69,7 +69,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #reads: ReadIndexQueue<Decided>
   /** Decisions whose outcome has not been reported. */
   #waiting = 0
-  #upkeepSet = false
+  #maintenanceSet = false
   /** Set while a message is handled. */
   #out!: Outbox
 
@@ -99,13 +99,13 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   /** All that was decided is committed. */
   get isSettled (): boolean {
-    return this.#entries.pendingCount === 0 && this.#gathered.length === 0
+    return this.#entries.uncommittedCount === 0 && this.#gathered.length === 0
   }
 
   started (out: Outbox): void {
     this.#out = out
     this.#replica.start(out)
-    if (this.#trimming.isPending) this.#keepUp(out)
+    if (this.#trimming.hasWork) this.#keepUp(out)
   }
 
   decide (entries: readonly Entry[], decided: Decided, out: Outbox): void {
@@ -136,13 +136,13 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   receive (message: Message, out: Outbox, now: number): LogEvent {
     this.#out = out
     let event: LogEvent = 'none'
-    if (message.kind === 'machine-upkeep') this.#upkeep(out, now)
+    if (message.kind === 'machine-maintenance') this.#maintenance(out, now)
     else {
       if (message.kind === 'turn-end' && this.#gathered.length > 0) this.#write(out)
       event = this.#replica.receive(message as ReplicaMessage, out)
       if (event === 'ready') this.#checkApplied()
       // A log that refuses looks for room only then.
-      if (this.#replica.log.needsUpkeep) this.#keepUp(out)
+      if (this.#replica.log.needsMaintenance) this.#keepUp(out)
     }
     this.follow(out, now)
     return event
@@ -155,11 +155,11 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     for (const decided of this.#entries.commit(this.#replica.highWatermark)) this.#tell(decided, true, out)
     while (this.#reads.hasReady()) this.#reads.take()(true, out)
     if (
-      this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.pendingCount === 0 &&
+      this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.uncommittedCount === 0 &&
       this.#mayLead
     ) {
       this.#term = term
-      if (this.#trimming.isPending) this.#keepUp(out)
+      if (this.#trimming.hasWork) this.#keepUp(out)
       this.#options.led(out, now)
     }
   }
@@ -194,7 +194,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   get #mayLead (): boolean {
     const { canAppend, log } = this.#replica
-    return canAppend || (log.refusal === 'full' && this.#options.leadsWithoutRoom?.() === true)
+    return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
   }
 
   /** Puts what was decided in this turn into the log, as one batch. */
@@ -229,16 +229,16 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   #keepUp (out: Outbox): void {
-    if (this.#upkeepSet) return
-    this.#upkeepSet = true
-    out.timer(upkeepMs, upkeep)
+    if (this.#maintenanceSet) return
+    this.#maintenanceSet = true
+    out.timer(maintenanceMs, maintenance)
   }
 
-  #upkeep (out: Outbox, now: number): void {
+  #maintenance (out: Outbox, now: number): void {
     const { log } = this.#replica
-    this.#upkeepSet = false
+    this.#maintenanceSet = false
     log.maintain(now, out)
-    if (this.#trimming.trim(out, now) || log.needsUpkeep) this.#keepUp(out)
+    if (this.#trimming.trim(out, now) || log.needsMaintenance) this.#keepUp(out)
   }
 
   /** Appends a batch without entries. Replicas of every version apply it, and do not apply Raft's own before it. */

@@ -24,7 +24,7 @@ export class ReplicaVotes {
   /** Of the newest question. */
   #correlation = 0
   /** A timer is set after which it is asked again. */
-  #asksAgain = false
+  #mustRetry = false
   /** What is to be durable next, while it is not. */
   #unsaved: HardState | undefined
 
@@ -62,13 +62,13 @@ export class ReplicaVotes {
 
   /** Only the newest question is asked again, and by one timer: so that there is one at a time however long it takes. */
   failed (correlation: number, out: Outbox): void {
-    if (correlation !== this.#correlation || this.#asksAgain || (this.#isRead && this.#unsaved === undefined)) return
-    this.#asksAgain = true
+    if (correlation !== this.#correlation || this.#mustRetry || (this.#isRead && this.#unsaved === undefined)) return
+    this.#mustRetry = true
     out.timer(retryMs, votesAgain)
   }
 
   again (out: Outbox): void {
-    this.#asksAgain = false
+    this.#mustRetry = false
     if (!this.#isRead) this.read(out)
     else if (this.#unsaved !== undefined) this.save(this.#unsaved, out)
   }

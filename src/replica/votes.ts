@@ -7,7 +7,7 @@ import type { Message, Post } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/domain/ids.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import type { HardStateStore } from '../disk/hard-state-store.ts'
-import { nobody } from '../raft/configuration.ts'
+import { noMember } from '../raft/configuration.ts'
 import type { Actor, Outbox } from '../runtime/actor.ts'
 import type { CheckTopics, ForgetTopic } from './placement-messages.ts'
 import type { SaveVote, VotesRequest, VoteRead, VoteSaved } from './vote-messages.ts'
@@ -56,7 +56,7 @@ export class Votes implements Actor<VotesMessage> {
     switch (message.kind) {
       case 'read-vote': {
         const { replyTo, correlation, group } = message
-        const { term, vote } = this.#store.get(group) ?? { term: 0 as Term, vote: nobody }
+        const { term, vote } = this.#store.get(group) ?? { term: 0 as Term, vote: noMember }
         out.tell<VoteRead>(replyTo, { kind: 'vote-read', correlation, term, vote: vote as MemberId })
         break
       }

@@ -124,26 +124,31 @@ export class ActorLifecycle {
     // One that was leaving anyway comes back on the other thread.
     const leaves = cell.state === ActorState.moving
     this.#end(cell, leaves ? ActorState.moving : ActorState.restarting, leaves ? 'moved' : 'restarting')
-    const { incarnation } = cell
+    const { effectEpoch } = cell
     this.#close(cell).then(() => {
-      if (!leaves && cell.incarnation === incarnation) this.#retry(cell, thrown)
+      if (!leaves && cell.effectEpoch === effectEpoch) this.#retry(cell, thrown)
     })
   }
 
   async #launch (cell: Cell): Promise<void> {
     const { placement, thread, onEvent } = this.#host
-    const { incarnation } = cell
+    const { effectEpoch } = cell
     let actor: Actor
     try {
       const version = versionOf(placement.lookup(cell.self))
-      cell.life = version >>> 1
-      const context: ActorContext = { self: cell.self, life: cell.life, attempt: cell.attempt, fresh: version === 1 }
+      cell.incarnation = version >>> 1
+      const context: ActorContext = {
+        self: cell.self,
+        incarnation: cell.incarnation,
+        attempt: cell.attempt,
+        fresh: version === 1
+      }
       actor = await cell.factory(context)
     } catch (error) {
-      if (cell.incarnation === incarnation) this.#retry(cell, error)
+      if (cell.effectEpoch === effectEpoch) this.#retry(cell, error)
       return
     }
-    if (cell.incarnation !== incarnation) {
+    if (cell.effectEpoch !== effectEpoch) {
       if (actor.close !== undefined) await this.#closeActor(cell.self, actor)
       return
     }

@@ -68,7 +68,7 @@ export class ActorSystem implements CellHost {
   #turnCount = 0
   #receives = 0
   #framesReceived = 0
-  #refused = 0
+  #rejected = 0
   #dropped = 0
   #crashes = 0
 
@@ -81,7 +81,8 @@ export class ActorSystem implements CellHost {
   }
 
   readonly #onTimer = (cell: Cell, message: Message): void => this.#deliver(cell, message)
-  readonly #onExpired = (asker: ActorId, correlation: number): void => this.#endAsk(asker, correlation, 'expired')
+  readonly #onExpired = (requester: ActorId, correlation: number): void =>
+    this.#endAsk(requester, correlation, 'expired')
 
   constructor (options: ActorSystemOptions = {}) {
     this.thread = options.thread ?? 0 as ThreadIndex
@@ -149,8 +150,8 @@ export class ActorSystem implements CellHost {
   }
 
   /** The answer to this ask is not wanted any more: one that comes is delivered as any message is. */
-  forget (asker: ActorId, correlation: number): void {
-    this.#asks.settle(asker, correlation)
+  forget (requester: ActorId, correlation: number): void {
+    this.#asks.settle(requester, correlation)
   }
 
   /** Whether an actor can be reached now; edges that can wait need not send to one that is moving. */
@@ -214,7 +215,7 @@ export class ActorSystem implements CellHost {
   disconnect (thread: ThreadIndex): void {
     this.#begin()
     this.#links.disconnect(thread)
-    this.#asks.endThread(thread, (asker, correlation) => this.#endAsk(asker, correlation, 'restarting'))
+    this.#asks.endThread(thread, (requester, correlation) => this.#endAsk(requester, correlation, 'restarting'))
     this.#lifecycle.markAll(thread)
     this.#drain()
   }
@@ -243,7 +244,7 @@ export class ActorSystem implements CellHost {
       framesSent: this.#links.sum(link => link.framesSent),
       framesWaited: this.#links.sum(link => link.framesWaited),
       doorbellRings: this.#links.sum(link => link.doorbellRings),
-      refused: this.#refused,
+      rejected: this.#rejected,
       dropped: this.#dropped,
       crashes: this.#crashes,
       openAsks: this.#asks.count,
@@ -260,12 +261,12 @@ export class ActorSystem implements CellHost {
     this.#route(to, message)
   }
 
-  askFrom (cell: Cell, to: ActorId, question: Message, deadlineMs: number): number {
+  askFrom (cell: Cell, to: ActorId, body: Message, deadlineMs: number): number {
     this.#begin()
     let correlation = cell.nextCorrelation()
     // There are many more numbers than requests can be open.
     while (this.#asks.awaits(cell.self, correlation)) correlation = cell.nextCorrelation()
-    this.#ask(to, { ...question, replyTo: cell.self, correlation }, deadlineMs)
+    this.#ask(to, { ...body, replyTo: cell.self, correlation }, deadlineMs)
     return correlation
   }
 
@@ -293,8 +294,8 @@ export class ActorSystem implements CellHost {
     else effect.run(cell.post)
   }
 
-  postTo (cell: Cell, incarnation: number, message: Message): void {
-    if (cell.incarnation !== incarnation || this.#closed) return
+  postTo (cell: Cell, effectEpoch: number, message: Message): void {
+    if (cell.effectEpoch !== effectEpoch || this.#closed) return
     this.#begin()
     this.#deliver(cell, message)
     this.#drain()
@@ -308,7 +309,7 @@ export class ActorSystem implements CellHost {
     const place = this.placement.lookup(to)
     if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
       this.#route(to, message, place)
-    } else this.#refuse(message, 'mailbox-full')
+    } else this.#reject(message, 'mailbox-full')
   }
 
   #route (to: ActorId, message: Message, place?: Place): void {
@@ -321,17 +322,17 @@ export class ActorSystem implements CellHost {
     const state = stateOf(place)
     // An answer never waits: the requests of an actor that moves end with its incarnation.
     if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {
-      if (!this.#held.push(to, message, this.now)) this.#refuse(message, 'moved')
+      if (!this.#held.push(to, message, this.now)) this.#reject(message, 'moved')
     } else if (state === ActorState.running) {
       const link = this.#links.get(threadOf(place))
-      if (link === undefined) this.#refuse(message, 'restarting')
+      if (link === undefined) this.#reject(message, 'restarting')
       else if (!link.send(to, message, isReply(message))) {
         // In place of an answer that is too large its asker gets this one.
         if (isReply(message)) link.send(to, undeliverable(message.correlation, 'mailbox-full'), true)
-        else this.#refuse(message, 'mailbox-full')
+        else this.#reject(message, 'mailbox-full')
       }
     } else {
-      this.#refuse(message, reasonOf(state))
+      this.#reject(message, reasonOf(state))
     }
   }
 
@@ -342,7 +343,7 @@ export class ActorSystem implements CellHost {
       const cell = this.#cells[to]
       if (cell !== undefined && (cell.state === ActorState.running || cell.state === ActorState.moving)) {
         this.#deliver(cell, message)
-      } else this.#refuse(message, reasonOf(this.stateOf(to)))
+      } else this.#reject(message, reasonOf(this.stateOf(to)))
     }
     // At once, while the bytes in the ring are still there.
     this.#drain()
@@ -351,7 +352,7 @@ export class ActorSystem implements CellHost {
   #deliver (cell: Cell, message: Message): void {
     const { replyTo, correlation } = message as Partial<Request>
     if (replyTo !== undefined) {
-      if (cell.mailbox.count >= this.#limits.mailboxRequestsMax) return this.#refuse(message, 'mailbox-full')
+      if (cell.mailbox.count >= this.#limits.mailboxRequestsMax) return this.#reject(message, 'mailbox-full')
     } else if (correlation !== undefined && !this.#asks.accept(cell.self, correlation)) {
       this.#dropped++
       return
@@ -360,26 +361,26 @@ export class ActorSystem implements CellHost {
   }
 
   #enqueue (cell: Cell, message: Message): void {
-    if (!cell.mailbox.push(message)) return this.#refuse(message, 'mailbox-full')
+    if (!cell.mailbox.push(message)) return this.#reject(message, 'mailbox-full')
     if (cell.queued) return
     cell.queued = true
     this.#runQueue.push(cell)
   }
 
   /** Answers a message that cannot be delivered, if somebody waits for an answer. */
-  #refuse (message: Message, reason: Undeliverable['reason']): void {
+  #reject (message: Message, reason: Undeliverable['reason']): void {
     const { replyTo, correlation } = message as Partial<Request>
     if (replyTo === undefined || correlation === undefined) {
       this.#dropped++
       return
     }
-    this.#refused++
+    this.#rejected++
     this.#route(replyTo, undeliverable(correlation, reason))
   }
 
   /** Answers an asker whose request is over without an answer. */
-  #endAsk (asker: ActorId, correlation: number, reason: Undeliverable['reason']): void {
-    const cell = this.#cells[asker]
+  #endAsk (requester: ActorId, correlation: number, reason: Undeliverable['reason']): void {
+    const cell = this.#cells[requester]
     if (cell !== undefined) this.#enqueue(cell, undeliverable(correlation, reason))
   }
 
@@ -388,7 +389,7 @@ export class ActorSystem implements CellHost {
       this.#asks.endTarget(
         message.actor,
         message.version,
-        (asker, correlation) => this.#endAsk(asker, correlation, message.reason)
+        (requester, correlation) => this.#endAsk(requester, correlation, message.reason)
       )
     } else {
       this.#lifecycle.mark(message.actor, message.from)
@@ -449,7 +450,7 @@ export class ActorSystem implements CellHost {
     this.#links.publish(busy && !this.#turns.rested)
     this.#turns.end()
     // After frames came in, more are likely: look once more before going to sleep. So it does while peers are not woken yet.
-    const more = frames > 0 || this.#links.unrung || !this.#turnEnds.isEmpty
+    const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
     const held = this.#held.isEmpty ? Infinity : this.now + heldPollMs
     this.#turns.arm(Math.min(this.#timers.next, this.#asks.next, held))
@@ -478,7 +479,7 @@ export class ActorSystem implements CellHost {
           0,
           bytes.byteLength
         )
-        if (expired) this.#refuse(message, 'moved')
+        if (expired) this.#reject(message, 'moved')
         else this.#route(to, message)
       }
       this.#drain()
@@ -514,8 +515,8 @@ export class ActorSystem implements CellHost {
    */
   #forget (cell: Cell, version: number, reason: Undeliverable['reason']): void {
     this.#timers.cancelAll(cell)
-    this.#asks.forgetAsker(cell.self)
-    for (let message; (message = cell.mailbox.shift()) !== undefined;) this.#refuse(message, reason)
+    this.#asks.forgetRequester(cell.self)
+    for (let message; (message = cell.mailbox.shift()) !== undefined;) this.#reject(message, reason)
     const message: ActorDown = { kind: 'actor-down', actor: cell.self, version, reason }
     this.#handle(message)
     this.#links.broadcast(systemId, message)

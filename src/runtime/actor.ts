@@ -15,7 +15,7 @@ export interface Request extends Message {
 }
 
 /** A request before it says whom to answer. */
-export type Question<R extends Request> = R extends Request ? Omit<R, 'replyTo' | 'correlation'> : never
+export type RequestBody<R extends Request> = R extends Request ? Omit<R, 'replyTo' | 'correlation'> : never
 
 export interface Reply extends Message {
   readonly correlation: number
@@ -53,7 +53,7 @@ export interface Outbox extends EffectSink {
    * answer after that is dropped.
    * @returns the correlation of the answer, above 0. No other open request of the actor has it, and none of its earlier incarnations
    */
-  ask<M extends Request>(to: ActorId, question: NoInfer<Question<M>>, deadlineMs: number): number
+  ask<M extends Request>(to: ActorId, body: NoInfer<RequestBody<M>>, deadlineMs: number): number
   /** Delivers `message` to this actor after at least `delayMs`. It may be late; a restart forgets it. */
   timer<M extends Message>(delayMs: number, message: NoInfer<M>): TimerId
   /**

@@ -10,7 +10,7 @@ import { assert } from '../base/assert.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import { isOlderVersion, threadOf, versionOf, type Place } from './placement.ts'
 
-export type AskEnd = (asker: ActorId, correlation: number) => void
+export type AskEnd = (requester: ActorId, correlation: number) => void
 
 export class Asks {
   readonly #max: number
@@ -22,7 +22,7 @@ export class Asks {
   /** Slot plus one at each place of the hash table, 0 for none. Twice as many places as slots. */
   readonly #table: Int32Array
   readonly #mask: number
-  readonly #askers: Int32Array
+  readonly #requesters: Int32Array
   readonly #correlations: Uint32Array
   readonly #targets: Int32Array
   readonly #places: Int32Array
@@ -45,7 +45,7 @@ export class Asks {
     this.#lateMax = lateMax
     this.#table = new Int32Array(max * 2)
     this.#mask = max * 2 - 1
-    this.#askers = new Int32Array(max)
+    this.#requesters = new Int32Array(max)
     this.#correlations = new Uint32Array(max)
     this.#targets = new Int32Array(max)
     this.#places = new Int32Array(max)
@@ -69,19 +69,19 @@ export class Asks {
    * @returns false when too many are open
    * @throws AssertionError  the asker has an open request with this correlation: its defect
    */
-  open (asker: ActorId, correlation: number, target: ActorId, place: Place, deadline: number): boolean {
+  open (requester: ActorId, correlation: number, target: ActorId, place: Place, deadline: number): boolean {
     if (this.count === this.#max) return false
-    if (this.#late.size > 0) this.#late.delete(lateKey(asker, correlation))
-    let at = this.#hash(asker, correlation)
+    if (this.#late.size > 0) this.#late.delete(lateKey(requester, correlation))
+    let at = this.#hash(requester, correlation)
     for (let found; (found = this.#table[at]!) !== 0; at = (at + 1) & this.#mask) {
       assert(
-        this.#askers[found - 1] !== asker || this.#correlations[found - 1] !== correlation >>> 0,
+        this.#requesters[found - 1] !== requester || this.#correlations[found - 1] !== correlation >>> 0,
         'correlation is in use'
       )
     }
     const slot = this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotsUsed++
     this.#table[at] = slot + 1
-    this.#askers[slot] = asker
+    this.#requesters[slot] = requester
     this.#correlations[slot] = correlation
     this.#targets[slot] = target
     this.#places[slot] = place
@@ -92,19 +92,19 @@ export class Asks {
   }
 
   /** Whether an answer with this correlation may come: to an open request, or too late to one that has ended. */
-  awaits (asker: ActorId, correlation: number): boolean {
-    return this.#find(asker, correlation) >= 0 || this.#late.has(lateKey(asker, correlation))
+  awaits (requester: ActorId, correlation: number): boolean {
+    return this.#find(requester, correlation) >= 0 || this.#late.has(lateKey(requester, correlation))
   }
 
   /** Takes note of an answer. Returns false when it comes after its request had ended: it must be dropped. */
-  accept (asker: ActorId, correlation: number): boolean {
-    if (this.count > 0 && this.settle(asker, correlation)) return true
-    return this.#late.size === 0 || !this.#late.delete(lateKey(asker, correlation))
+  accept (requester: ActorId, correlation: number): boolean {
+    if (this.count > 0 && this.settle(requester, correlation)) return true
+    return this.#late.size === 0 || !this.#late.delete(lateKey(requester, correlation))
   }
 
   /** Forgets a request because its answer is there. Returns false when it is not open. */
-  settle (asker: ActorId, correlation: number): boolean {
-    const at = this.#find(asker, correlation)
+  settle (requester: ActorId, correlation: number): boolean {
+    const at = this.#find(requester, correlation)
     if (at < 0) return false
     this.#close(this.#table[at]! - 1, at)
     return true
@@ -131,15 +131,19 @@ export class Asks {
     this.#endAll(slot => threadOf(this.#places[slot]!) === thread, end)
   }
 
-  /** Forgets every request of `asker`, which is gone. */
-  forgetAsker (asker: ActorId): void {
-    this.#endAll(slot => this.#askers[slot] === asker, () => {})
+  /** Forgets every request of `requester`, which is gone. */
+  forgetRequester (requester: ActorId): void {
+    this.#endAll(slot => this.#requesters[slot] === requester, () => {})
   }
 
   /** Returns the request's place in the hash table, or -1. */
-  #find (asker: ActorId, correlation: number): number {
-    for (let at = this.#hash(asker, correlation), found; (found = this.#table[at]!) !== 0; at = (at + 1) & this.#mask) {
-      if (this.#askers[found - 1] === asker && this.#correlations[found - 1] === correlation >>> 0) return at
+  #find (requester: ActorId, correlation: number): number {
+    for (
+      let at = this.#hash(requester, correlation), found;
+      (found = this.#table[at]!) !== 0;
+      at = (at + 1) & this.#mask
+    ) {
+      if (this.#requesters[found - 1] === requester && this.#correlations[found - 1] === correlation >>> 0) return at
     }
     return -1
   }
@@ -151,12 +155,12 @@ export class Asks {
   }
 
   #end (slot: number, end: AskEnd): void {
-    const asker = this.#askers[slot]! as ActorId
+    const requester = this.#requesters[slot]! as ActorId
     const correlation = this.#correlations[slot]!
-    this.settle(asker, correlation)
+    this.settle(requester, correlation)
     if (this.#late.size >= this.#lateMax) this.#late.delete(this.#late.values().next().value!)
-    this.#late.add(lateKey(asker, correlation))
-    end(asker, correlation)
+    this.#late.add(lateKey(requester, correlation))
+    end(requester, correlation)
   }
 
   #close (slot: number, at: number): void {
@@ -165,7 +169,7 @@ export class Asks {
     // Closes the gap: moves back each later entry of the run that would not be found across it.
     let gap = at
     for (let next = (gap + 1) & this.#mask, found; (found = this.#table[next]!) !== 0; next = (next + 1) & this.#mask) {
-      const home = this.#hash(this.#askers[found - 1]!, this.#correlations[found - 1]!)
+      const home = this.#hash(this.#requesters[found - 1]!, this.#correlations[found - 1]!)
       if (((next - home) & this.#mask) < ((next - gap) & this.#mask)) continue
       this.#table[gap] = found
       gap = next
@@ -173,13 +177,13 @@ export class Asks {
     this.#table[gap] = 0
   }
 
-  #hash (asker: number, correlation: number): number {
+  #hash (requester: number, correlation: number): number {
     // Correlations count up or use few low numbers again and again: they come to lie close together in the table, and in the
     // processor's cache, but not side by side, as a run of places is walked whenever one of it is closed.
-    return ((correlation << 1) + Math.imul(asker, 0x9e3779b1)) & this.#mask
+    return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
   }
 }
 
-function lateKey (asker: ActorId, correlation: number): number {
-  return asker * 4294967296 + correlation
+function lateKey (requester: ActorId, correlation: number): number {
+  return requester * 4294967296 + correlation
 }

@@ -12,7 +12,7 @@ export interface ActorContext {
    * Counts the lives of the actor in this process, up by one or two each time. Correlations contain it: an answer meant for an
    * earlier incarnation matches no open request of this one.
    */
-  readonly life: number
+  readonly incarnation: number
   /** Crashes and failed starts since the actor last ran well. */
   readonly attempt: number
   /** It has not run before in this process, here or on another thread. */
@@ -30,18 +30,18 @@ export type ActorFactory = (context: ActorContext) => Promise<Actor>
 /** The part of the actor system that outboxes reach. */
 export interface CellHost {
   tellFrom(to: ActorId, message: Message): void
-  askFrom(cell: Cell, to: ActorId, question: Message, deadlineMs: number): number
+  askFrom(cell: Cell, to: ActorId, body: Message, deadlineMs: number): number
   timerFrom(cell: Cell, delayMs: number, message: Message): TimerId
   tickFrom(cell: Cell, periodMs: number, message: Message): TimerId
   cancelFrom(cell: Cell, timer: TimerId): void
   turnEndFrom(cell: Cell): void
   effectFrom(cell: Cell, effect: Effect): void
-  postTo(cell: Cell, incarnation: number, message: Message): void
+  postTo(cell: Cell, effectEpoch: number, message: Message): void
 }
 
 const requestBits = 20
 const requestsMax = (1 << requestBits) - 1
-const lifeMask = (1 << 31 - requestBits) - 1
+const incarnationMask = (1 << 31 - requestBits) - 1
 
 export class Cell implements Outbox {
   readonly self: ActorId
@@ -52,9 +52,9 @@ export class Cell implements Outbox {
   /** As in the placement table, and `moving` only on the thread that the actor leaves. */
   state: ActorState = ActorState.starting
   /** Counted up at each crash and stop: results of effects of an earlier one are dropped. */
+  effectEpoch = 0
+  /** See {@link ActorContext.incarnation}. */
   incarnation = 0
-  /** See {@link ActorContext.life}. */
-  life = 0
   /** Number of the newest request, from 1. */
   #request = 0
   /** Crashes and failed starts in a row. */
@@ -63,7 +63,7 @@ export class Cell implements Outbox {
   runningSince = 0
   /** In the run queue. */
   queued = false
-  turnEndAsked = false
+  wantsTurnEnd = false
   /** Prevents the restart that is planned. */
   cancelRestart: (() => void) | undefined
   /** The end of the last run of the factory: until then it may have files open. */
@@ -84,9 +84,9 @@ export class Cell implements Outbox {
   }
 
   nextIncarnation (): number {
-    const incarnation = ++this.incarnation
-    this.post = message => this.#host.postTo(this, incarnation, message)
-    return incarnation
+    const effectEpoch = ++this.effectEpoch
+    this.post = message => this.#host.postTo(this, effectEpoch, message)
+    return effectEpoch
   }
 
   /**
@@ -99,15 +99,15 @@ export class Cell implements Outbox {
    */
   nextCorrelation (): number {
     this.#request = this.#request % requestsMax + 1
-    return (this.life & lifeMask) << requestBits | this.#request
+    return (this.incarnation & incarnationMask) << requestBits | this.#request
   }
 
   tell (to: ActorId, message: Message): void {
     this.#host.tellFrom(to, message)
   }
 
-  ask (to: ActorId, question: Message, deadlineMs: number): number {
-    return this.#host.askFrom(this, to, question, deadlineMs)
+  ask (to: ActorId, body: Message, deadlineMs: number): number {
+    return this.#host.askFrom(this, to, body, deadlineMs)
   }
 
   timer (delayMs: number, message: Message): TimerId {

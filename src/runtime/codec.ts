@@ -48,7 +48,7 @@ export class Codecs {
     return this.#byKind.get(kind)
   }
 
-  /** Returns the message's payload as bytes of its own: a copy, for messages that must wait. Whoever is done with it may {@link giveBack} it. */
+  /** Returns the message's payload as bytes of its own: a copy, for messages that must wait. Whoever is done with it may {@link release} it. */
   encode (message: Message): Uint8Array {
     const codec = this.#byKind.get(message.kind)
     if (codec === undefined) return encode(message)
@@ -59,7 +59,7 @@ export class Codecs {
   }
 
   /** The bytes that {@link encode} returned are not used any more. */
-  giveBack (bytes: Uint8Array): void {
+  release (bytes: Uint8Array): void {
     const size = bytes.buffer.byteLength
     if (size >= reusedBytesMin && size <= reusedBytesMax && this.#reused.length < reusedMax) {
       this.#reused.push(new Uint8Array(bytes.buffer))

@@ -34,7 +34,7 @@ class Pool {
   bytes = 0
   readonly waiters: Waiter[] = []
 
-  hasRoom (bytes: number, limits: CreditLimits): boolean {
+  hasCapacity (bytes: number, limits: CreditLimits): boolean {
     if (this.count === 0) return true
     return this.count < limits.countMax && this.bytes + bytes <= limits.bytesMax
   }
@@ -62,7 +62,7 @@ export class Credits {
     if (bytes === 0) return true
     const pool = this.#poolOf(target)
     if (!this.#resuming && pool.waiters.length > 0) return false
-    if (!pool.hasRoom(bytes, this.#limits)) return false
+    if (!pool.hasCapacity(bytes, this.#limits)) return false
     pool.count++
     pool.bytes += bytes
     return true

@@ -5,10 +5,10 @@ import type { Message, Outbox, TimerId } from './actor.ts'
 /** A delay above this does not fit the timers of the platform; the timer then fires early and is set again. */
 const delayMsMax = 0x7fffffff
 
-type Answers = Pick<Outbox, 'tell'>
+type ReplySink = Pick<Outbox, 'tell'>
 
 /** @typeParam Out  what is needed when it has passed */
-export class Deadline<Out = Answers> {
+export class Deadline<Out = ReplySink> {
   /** Names what waits for it. */
   readonly key: string
   /** Infinity: there is none. */
@@ -32,7 +32,7 @@ export class Deadline<Out = Answers> {
   }
 }
 
-export class Deadlines<Out = Answers> {
+export class Deadlines<Out = ReplySink> {
   readonly #message: Message
   readonly #heap = new Heap<Deadline<Out>>()
   #timer: TimerId = 0

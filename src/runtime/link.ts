@@ -67,7 +67,7 @@ export class Link {
   /** From a send until {@link settle} finds nothing left to do. */
   #sending = false
   /** Frames were published, and the peer was not woken for them yet. */
-  #unrung = false
+  #needsWakeUp = false
   #assembly: Memory | undefined
   #assemblyTag = 0
   #assemblyBytes = 0
@@ -117,7 +117,7 @@ export class Link {
     if (bytes.length > this.#limits.messageBytesMax) return false
     const frame = { tag: (code << actorIdBits) | to, bytes, sent: 0 }
     if (this.#waiting.count === 0 && this.#write(frame)) {
-      this.#codecs.giveBack(bytes)
+      this.#codecs.release(bytes)
       return true
     }
     if (!this.#waiting.push(frame)) return false
@@ -132,10 +132,10 @@ export class Link {
     for (let frame; (frame = this.#waiting.peek()) !== undefined && this.#write(frame);) {
       this.#waiting.shift()
       this.#waitingBytes -= frame.bytes.length
-      this.#codecs.giveBack(frame.bytes)
+      this.#codecs.release(frame.bytes)
     }
     this.#publishWritten()
-    return this.#unrung
+    return this.#needsWakeUp
   }
 
   /** Wakes the peer for what was published, if it sleeps. Call after {@link publish}. @returns false while frames wait for room */
@@ -180,7 +180,7 @@ export class Link {
     if (frame === undefined) return false
     // Not any earlier: the peer rings once for each wish, and a ring is lost on a thread that is awake.
     this.#writer.wantSpace()
-    return this.#writer.hasRoom(this.#nextPieceBytes(frame))
+    return this.#writer.hasCapacity(this.#nextPieceBytes(frame))
   }
 
   #commit (tag: number): void {
@@ -203,12 +203,12 @@ export class Link {
   #publishWritten (): void {
     if (!this.#writer.publish()) return
     Atomics.store(this.#peer, mailWord, 1)
-    this.#unrung = true
+    this.#needsWakeUp = true
   }
 
   #ring (): void {
-    if (this.#unrung && ringDoorbell(this.#peer)) this.doorbellRings++
-    this.#unrung = false
+    if (this.#needsWakeUp && ringDoorbell(this.#peer)) this.doorbellRings++
+    this.#needsWakeUp = false
   }
 
   #release (): void {
@@ -236,16 +236,16 @@ export class Link {
         this.#commit(tag)
         return true
       }
-      let room = pieceBytes
+      let remaining = pieceBytes
       if (frame.sent === 0) {
         writer.memory.view.setInt32(offset, bytes.length, true)
         writer.memory.view.setInt32(offset + 4, tag, true)
         offset += firstPieceHeaderBytes
-        room -= firstPieceHeaderBytes
+        remaining -= firstPieceHeaderBytes
       }
-      writer.memory.bytes.set(bytes.subarray(frame.sent, frame.sent + room), offset)
+      writer.memory.bytes.set(bytes.subarray(frame.sent, frame.sent + remaining), offset)
       this.#commit((frame.sent === 0 ? firstPieceCode : pieceCode) << actorIdBits)
-      frame.sent += room
+      frame.sent += remaining
     } while (frame.sent < bytes.length)
     return true
   }

@@ -23,7 +23,7 @@ export class Links {
   /** Those with frames to publish, frames that wait for room, or a peer to wake; in no order. */
   #sending: Link[] = []
   /** Turns since something was published and its receivers were not woken yet. */
-  #unrungTurns = 0
+  #turnsSinceWakeUp = 0
 
   /** @param words  of this thread */
   constructor (words: Int32Array, codecs: Codecs, limits: LinksLimits) {
@@ -55,8 +55,8 @@ export class Links {
   }
 
   /** Whether peers wait to be woken: the thread must not sleep before. */
-  get unrung (): boolean {
-    return this.#unrungTurns > 0
+  get needsWakeUp (): boolean {
+    return this.#turnsSinceWakeUp > 0
   }
 
   /** Whether `has` holds for every thread that is connected. */
@@ -93,13 +93,13 @@ export class Links {
    */
   publish (busy: boolean): void {
     const sending = this.#sending
-    let unrung = false
-    for (let i = 0; i < sending.length; i++) if (sending[i]!.publish()) unrung = true
-    if (unrung && busy && this.#unrungTurns < this.#limits.ringDelayTurnsMax) {
-      this.#unrungTurns++
+    let needsWakeUp = false
+    for (let i = 0; i < sending.length; i++) if (sending[i]!.publish()) needsWakeUp = true
+    if (needsWakeUp && busy && this.#turnsSinceWakeUp < this.#limits.ringDelayTurnsMax) {
+      this.#turnsSinceWakeUp++
       return
     }
-    this.#unrungTurns = 0
+    this.#turnsSinceWakeUp = 0
     for (let i = sending.length - 1; i >= 0; i--) {
       if (!sending[i]!.settle()) continue
       const last = sending.pop()!

@@ -127,13 +127,13 @@ export class RingWriter {
   }
 
   /** Whether a payload of `bytes` would fit now. */
-  hasRoom (bytes: number): boolean {
+  hasCapacity (bytes: number): boolean {
     const frameBytes = (frameHeaderBytes + bytes + 7) & ~7
     const untilEnd = this.capacity - (this.#tail & this.#mask)
     return this.#hasFree(frameBytes <= untilEnd ? frameBytes : untilEnd + frameBytes)
   }
 
-  /** Asks the consumer to ring this producer's doorbell when it next gives space back. Look at {@link hasRoom} once more afterwards. */
+  /** Asks the consumer to ring this producer's doorbell when it next gives space back. Look at {@link hasCapacity} once more afterwards. */
   wantSpace (): void {
     Atomics.store(this.#words, spaceWantedWord, 1)
   }

@@ -46,7 +46,7 @@ export const supervisorDefaults = {
   restartAttemptsMax: 20
 }
 
-const closeLookMs = 100
+const closeCheckMs = 100
 
 export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
@@ -181,10 +181,10 @@ export class Supervisor implements Placer {
 
   /** What each running thread says of itself. A thread that does not answer in time is left out. */
   async stats (): Promise<ThreadStats[]> {
-    const asked = this.#slots.filter(slot => slot.running).map(async ({ index }) => {
+    const requested = this.#slots.filter(slot => slot.running).map(async ({ index }) => {
       return await this.#call(index, this.#options.callMs, control => control.stats()).catch(() => undefined)
     })
-    return (await Promise.all(asked)).filter(stats => stats !== undefined)
+    return (await Promise.all(requested)).filter(stats => stats !== undefined)
   }
 
   async setLogLevel (level: string): Promise<void> {
@@ -218,11 +218,11 @@ export class Supervisor implements Placer {
       // Counts checks instead of time: while this thread did not run, it could not see progress.
       const watch = setInterval(() => {
         const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
-        idleMs = actors > closed ? 0 : idleMs + closeLookMs
+        idleMs = actors > closed ? 0 : idleMs + closeCheckMs
         if (actors > closed) this.#onEvent({ kind: 'actors-closed', actors })
         closed = actors
         if (idleMs >= closeMs) end(false)
-      }, closeLookMs)
+      }, closeCheckMs)
       const end = (clean: boolean): void => {
         clearInterval(watch)
         resolve(clean)

@@ -67,7 +67,7 @@ export interface SystemStats {
   /** Times another thread was asleep and had to be woken. */
   readonly doorbellRings: number
   /** Requests answered with Undeliverable because they could not be delivered. */
-  readonly refused: number
+  readonly rejected: number
   /** Messages that nobody waits for and that could not be delivered. */
   readonly dropped: number
   readonly crashes: number

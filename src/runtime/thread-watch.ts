@@ -15,39 +15,39 @@ export interface ThreadWatchOptions {
   readonly onSilent: (thread: Thread) => void
 }
 
-const looksPerSilence = 5
-const beatsPerLook = 2
+const checksPerSilence = 5
+const beatsPerCheck = 2
 
 /** How often a thread must beat. */
 export function beatMsOf (silentMs: number): number {
-  return silentMs / looksPerSilence / beatsPerLook
+  return silentMs / checksPerSilence / beatsPerCheck
 }
 
 export class ThreadWatch {
   readonly #options: ThreadWatchOptions
-  readonly #lookMs: number
+  readonly #checkIntervalMs: number
   readonly #timer: NodeJS.Timeout
   /** What each thread's beat was, and since when. */
   #seen = new Map<Thread, { beat: number, since: number }>()
-  #lookedAt = systemClock.monotonicMs()
+  #checkedAt = systemClock.monotonicMs()
   #memoryHigh = false
 
   constructor (options: ThreadWatchOptions) {
     this.#options = options
-    this.#lookMs = options.silentMs / looksPerSilence
-    this.#timer = setInterval(() => this.#look(), this.#lookMs)
+    this.#checkIntervalMs = options.silentMs / checksPerSilence
+    this.#timer = setInterval(() => this.#check(), this.#checkIntervalMs)
   }
 
   close (): void {
     clearInterval(this.#timer)
   }
 
-  #look (): void {
+  #check (): void {
     const { onEvent, onSilent, silentMs, threads } = this.#options
     const now = systemClock.monotonicMs()
     // If this thread itself did not run for long, the beats it missed say nothing about the others.
-    const late = now - this.#lookedAt > this.#lookMs * 2
-    this.#lookedAt = now
+    const late = now - this.#checkedAt > this.#checkIntervalMs * 2
+    this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
     const seen = new Map<Thread, { beat: number, since: number }>()
     for (const thread of threads()) {

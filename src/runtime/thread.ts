@@ -90,7 +90,7 @@ export class Thread {
   readonly #control: RemoteControl
   readonly #words: Int32Array
   /** Ends the calls in flight. A set, as a promise raced again and again would remember every race. */
-  readonly #pending = new Set<(error: Error) => void>()
+  readonly #callsInFlight = new Set<(error: Error) => void>()
   #gone = false
   #error: Error | undefined
 
@@ -119,8 +119,8 @@ export class Thread {
     this.exited = new Promise(resolve => this.#worker.once('exit', code => {
       this.#gone = true
       port1.close()
-      for (const end of this.#pending) end(new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error }))
-      this.#pending.clear()
+      for (const end of this.#callsInFlight) end(new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error }))
+      this.#callsInFlight.clear()
       resolve({ code, error: this.#error })
     }))
   }
@@ -155,17 +155,17 @@ export class Thread {
     return await new Promise<T>((resolve, reject) => {
       const end = (error: Error): void => {
         clearTimeout(timer)
-        this.#pending.delete(end)
+        this.#callsInFlight.delete(end)
         reject(error)
       }
       const timer = setTimeout(
         () => end(new CallExpired(`thread ${this.thread} did not answer within ${deadlineMs} ms`)),
         deadlineMs
       )
-      this.#pending.add(end)
+      this.#callsInFlight.add(end)
       work(this.#control).then(value => {
         clearTimeout(timer)
-        this.#pending.delete(end)
+        this.#callsInFlight.delete(end)
         resolve(value)
       }, end)
     })

@@ -4,9 +4,9 @@ import type { Cell } from './cell.ts'
 
 export class TurnEnds {
   readonly #edge: number
-  #asked: Cell[] = []
+  #requested: Cell[] = []
   #spare: Cell[] = []
-  #edgeAsked: Cell | undefined
+  #edgeRequested: Cell | undefined
 
   /** The thread's network actor has the thread's index as its id. */
   constructor (thread: ThreadIndex) {
@@ -14,36 +14,36 @@ export class TurnEnds {
   }
 
   get isEmpty (): boolean {
-    return this.#asked.length === 0 && this.#edgeAsked === undefined
+    return this.#requested.length === 0 && this.#edgeRequested === undefined
   }
 
   /** Asking twice before being told is the same as asking once. */
   ask (cell: Cell): void {
-    if (cell.turnEndAsked) return
-    cell.turnEndAsked = true
-    if (cell.self as number === this.#edge) this.#edgeAsked = cell
-    else this.#asked.push(cell)
+    if (cell.wantsTurnEnd) return
+    cell.wantsTurnEnd = true
+    if (cell.self as number === this.#edge) this.#edgeRequested = cell
+    else this.#requested.push(cell)
   }
 
   /** Tells everybody but the network actor; who asks meanwhile is told in the next round. Returns false when there is nobody. */
   tellRound (tell: (cell: Cell) => void): boolean {
-    const asked = this.#asked
-    if (asked.length === 0) return false
-    this.#asked = this.#spare
-    for (let i = 0; i < asked.length; i++) this.#tell(asked[i]!, tell)
-    asked.length = 0
-    this.#spare = asked
+    const requested = this.#requested
+    if (requested.length === 0) return false
+    this.#requested = this.#spare
+    for (let i = 0; i < requested.length; i++) this.#tell(requested[i]!, tell)
+    requested.length = 0
+    this.#spare = requested
     return true
   }
 
   tellEdge (tell: (cell: Cell) => void): void {
-    const edge = this.#edgeAsked
-    this.#edgeAsked = undefined
+    const edge = this.#edgeRequested
+    this.#edgeRequested = undefined
     if (edge !== undefined) this.#tell(edge, tell)
   }
 
   #tell (cell: Cell, tell: (cell: Cell) => void): void {
-    cell.turnEndAsked = false
+    cell.wantsTurnEnd = false
     tell(cell)
   }
 }

@@ -4,7 +4,7 @@ import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import type { Server } from '../sim/client-network.ts'
-import { type Answer, SimClient } from '../sim/clients/sim-client.ts'
+import { type Response, SimClient } from '../sim/clients/sim-client.ts'
 import type { Machines } from './machines.ts'
 
 const attemptsMax = 100
@@ -44,7 +44,7 @@ export class BlockingClient {
 
   /** Retries until the response has no error at any level. */
   call<A extends AnyApi> (route: Route, api: A, version: number, request: RequestToWrite<A>): ResponseToRead<A> {
-    let response: Answer<A>
+    let response: Response<A>
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       response = this.#once(route(), api, version, request)
       if (response !== undefined && !hasError(response)) return response
@@ -53,9 +53,14 @@ export class BlockingClient {
     throw new Error(`${api.name} keeps failing; its last response: ${JSON.stringify(response!)?.slice(0, 500)}`)
   }
 
-  #once<A extends AnyApi> (server: Server | undefined, api: A, version: number, request: RequestToWrite<A>): Answer<A> {
+  #once<A extends AnyApi> (
+    server: Server | undefined,
+    api: A,
+    version: number,
+    request: RequestToWrite<A>
+  ): Response<A> {
     if (server === undefined) return undefined
-    let result: { response: Answer<A> } | undefined
+    let result: { response: Response<A> } | undefined
     this.#client.call(server, api, version, request, response => {
       result = { response }
     }, requestMs)

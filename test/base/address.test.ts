@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hostPattern } from '../../src/base/address.ts'
-import { readDiscovered, readJoinAnswer, readJoinRequest } from '../../src/discovery/answers.ts'
+import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/discovery/answers.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -29,7 +29,7 @@ t.test('a host with a null byte is refused in whatever another broker sends: to 
         founders: [{ member: 1, nodeId: 1, host, port: 1, nodeName: 'n', directoryId: 'd' }]
       }).founders[0]!.host,
     'peer of who joined': (host: string) => {
-      const answer = readJoinAnswer({
+      const response = readJoinResponse({
         kind: 'joined',
         errorCode: 0,
         clusterId: 'c',
@@ -37,7 +37,7 @@ t.test('a host with a null byte is refused in whatever another broker sends: to 
         member: 1,
         peers: [{ member: 1, nodeId: 1, host, port: 1 }]
       })
-      return answer.kind === 'registered' ? answer.peers[0]!.host : undefined
+      return response.kind === 'registered' ? response.peers[0]!.host : undefined
     },
     'who joins': (host: string) =>
       readJoinRequest({

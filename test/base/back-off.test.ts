@@ -1,6 +1,6 @@
 import t from 'tap'
 import { backOffMs } from '../../src/base/back-off.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 
 const backOff = { firstMs: 100, msMax: 1000 }
 
@@ -10,7 +10,7 @@ t.test('the delay doubles up to its limit, however many failures there are', asy
 })
 
 t.test('jitter spreads the delays, and never exceeds the limit', async t => {
-  const random = seededChance(1)
+  const random = seededRandom(1)
   const delays = Array.from({ length: 1000 }, () => backOffMs(backOff, 9, random))
   t.ok(delays.every(ms => ms >= 800 && ms <= 1000))
   t.ok(new Set(delays).size > 100)

@@ -80,13 +80,13 @@ t.test('servers are started, waited for and ended', async t => {
   const out = mkdtempSync(join(tmpdir(), 'ringmq-bench-'))
   t.teardown(() => rmSync(out, { recursive: true }))
   const logFile = join(out, 'server.log')
-  let asked = 0
+  let requested = 0
   const server = await Server.start({
     name: 'sleeper',
     command: process.execPath,
     args: ['-e', 'setInterval(() => {}, 1000)'],
     logFile
-  }, async () => ++asked > 2)
+  }, async () => ++requested > 2)
   t.ok(server.memory.rssBytes > 0)
   await server.stop()
   t.throws(() => process.kill(server.pid, 0), 'it is gone')

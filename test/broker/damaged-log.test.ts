@@ -9,7 +9,7 @@ import { groupsTopic, internalConfig } from '../../src/base/domain/internal-topi
 import { encode } from '../../src/base/encoding/msgpack.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { noteRestart, removeAllSegments } from '../../src/log/log-restart.ts'
 import { segmentPath } from '../../src/log/segment.ts'
@@ -41,7 +41,7 @@ function logsOn (disk: FaultyDisk): ReactorLogs {
 
 /** A log of the group of `voters` that lost its middle. */
 async function damagedLog (voters: readonly MemberId[]): Promise<{ disk: FaultyDisk, logs: ReactorLogs }> {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const logs = logsOn(disk)
   const directory = logs.directory('a', 0)
   const host = await LogHost.open({
@@ -125,7 +125,7 @@ t.test('a log of groups without the snapshot that it begins with is damaged', as
     { voters: members(1, 2, 3), told: ['log is damaged; fetching it again from the other replicas', 'made'] },
     { voters: members(1), told: ['partition quarantined: its log is damaged'] }
   ]) {
-    const disk = new FaultyDisk({ chance: seededChance(1) })
+    const disk = new FaultyDisk({ random: seededRandom(1) })
     const logs = logsOn(disk)
     const directory = logs.directory('a', 0)
     const entries = new LogEntries(new GroupTable())
@@ -177,7 +177,7 @@ t.test('a log that is gone is lost if its group has voted here, unless nobody el
     { voted: false, loss: undefined },
     { initial: members(1), loss: undefined }
   ]) {
-    const disk = new FaultyDisk({ chance: seededChance(1) })
+    const disk = new FaultyDisk({ random: seededRandom(1) })
     const logs = logsOn(disk)
     const store = await HardStateStore.open(disk, '/d/meta')
     // A new topic had the file read before.
@@ -197,7 +197,7 @@ t.test('a log that is gone is lost if its group has voted here, unless nobody el
 
 for (const flush of ['always', 'os'] as const) {
   t.test(`after a loss of power what was written under ${flush} is ${flush === 'os' ? '' : 'not '}doubted, though each write is synced from now on`, async t => {
-    const disk = new FaultyDisk({ chance: seededChance(1) })
+    const disk = new FaultyDisk({ random: seededRandom(1) })
     const logs = logsOn(disk)
     const host = await LogHost.open({ directory: logs.directory('a', 0), disk, bootId: 'a', config: { flush } })
     host.append(batchOf(3, 100))
@@ -219,7 +219,7 @@ t.test('a log that is just to begin anew is there', async t => {
 })
 
 t.test('a log that is gone is surely lost, also where it was only doubted before', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const logs = logsOn(disk)
   const store = await HardStateStore.open(disk, '/d/meta')
   await new Promise(resolve => {

@@ -99,18 +99,18 @@ t.test('a batch with a wrong header is refused, and nothing of it is stored', as
     'ringmq.delay.max': '1000',
     'ringmq.pending.max': '2'
   })
-  const refused = async (...records: RecordInput[]): Promise<number> =>
+  const rejected = async (...records: RecordInput[]): Promise<number> =>
     (await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x' }, ...records] }))).errorCode
-  t.equal(await refused(later('a', -5)), ErrorCode.INVALID_RECORD)
-  t.equal(await refused(later('a', 1001)), ErrorCode.INVALID_RECORD)
-  t.equal(await refused(later('a', 1), later('a', 1), later('a', 1)), ErrorCode.POLICY_VIOLATION)
-  t.equal(await refused(later('a', 1, 'same'), later('a', 1, 'same')), ErrorCode.DUPLICATE_RESOURCE)
-  t.equal(await refused(later('a', 1000, 'own')), ErrorCode.NONE)
-  t.equal(await refused(later('a', 1000, 'own')), ErrorCode.DUPLICATE_RESOURCE)
+  t.equal(await rejected(later('a', -5)), ErrorCode.INVALID_RECORD)
+  t.equal(await rejected(later('a', 1001)), ErrorCode.INVALID_RECORD)
+  t.equal(await rejected(later('a', 1), later('a', 1), later('a', 1)), ErrorCode.POLICY_VIOLATION)
+  t.equal(await rejected(later('a', 1, 'same'), later('a', 1, 'same')), ErrorCode.DUPLICATE_RESOURCE)
+  t.equal(await rejected(later('a', 1000, 'own')), ErrorCode.NONE)
+  t.equal(await rejected(later('a', 1000, 'own')), ErrorCode.DUPLICATE_RESOURCE)
   t.same((await messagesOf(client, 'orders')).map(([, value]) => value), ['x'])
   await broker.clock.advance(1000)
   t.same((await messagesOf(client, 'orders')).map(([, value]) => value), ['x', 'a'])
-  t.equal(await refused(later('b', 1, 'own')), ErrorCode.NONE, 'its message has been delivered: the id is free')
+  t.equal(await rejected(later('b', 1, 'own')), ErrorCode.NONE, 'its message has been delivered: the id is free')
 })
 
 t.test('a topic without delays stores such headers as any other', async t => {

@@ -90,7 +90,7 @@ t.test('a long poll is answered when what it waits for is appended', async t => 
       { topic: 'orders', partition: 3 }
     ], { maxWaitMs: 300_000, minBytes: batch.length * 4 })
     for (const partition of [0, 1, 3]) await append(writer, 'orders', partition, batch)
-    t.equal(client.underWay, 1, 'three batches are too few')
+    t.equal(client.inFlight, 1, 'three batches are too few')
     await append(writer, 'orders', 1, batch)
     const bytes = [...partitionsOf(await poll).values()].reduce((sum, { records }) => sum + records!.length, 0)
     t.equal(bytes, batch.length * 4)
@@ -132,18 +132,18 @@ t.test('min bytes counts from the offset on: what lies before it in the file doe
     for (let i = 0; i < 20;) {
       if ((await append(writer, 'orders', 0, batchOf([`${i}`]))).errorCode === ErrorCode.NONE) i++
     }
-    let answered = false
-    const answer = fetchFrom(client, [{ topic: 'orders', offset: 19 }], {
+    let responded = false
+    const response = fetchFrom(client, [{ topic: 'orders', offset: 19 }], {
       maxWaitMs: 60_000,
       minBytes: batchOf(['19']).length + 1
     })
-    answer.then(() => {
-      answered = true
+    response.then(() => {
+      responded = true
     }, () => {})
     await new Promise(resolve => setTimeout(resolve, 50))
-    t.notOk(answered)
+    t.notOk(responded)
     await append(writer, 'orders', 0, batchOf(['20']))
-    t.same(valuesOf(partitionsOf(await answer).get('orders/0')!.records), ['19', '20'])
+    t.same(valuesOf(partitionsOf(await response).get('orders/0')!.records), ['19', '20'])
   }
 })
 

@@ -31,8 +31,13 @@ t.test('groups, their members and offsets outlive the broker', async t => {
   t.equal(await coordinatorOf(client, 'live'), 0)
   for (const [index, groupId] of ids.entries()) {
     const topics = [{ name: 'orders', partitions: [{ index: 1, committedOffset: index, committedMetadata: 'm' }] }]
-    const answer = await client.call(offsetCommit, 8, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics })
-    t.equal(answer.topics[0]!.partitions[0]!.errorCode, 0)
+    const response = await client.call(offsetCommit, 8, {
+      groupId,
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      topics
+    })
+    t.equal(response.topics[0]!.partitions[0]!.errorCode, 0)
   }
   const member = {
     groupId: 'live',

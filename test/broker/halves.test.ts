@@ -131,16 +131,16 @@ t.test('the next check goes to another producer, and none to one that left', asy
 t.test('what is no half message is refused, and a transaction prepares once', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
-  const refused = async (...records: Parameters<typeof prepare>[1]): Promise<[number, number]> => {
+  const rejected = async (...records: Parameters<typeof prepare>[1]): Promise<[number, number]> => {
     const { errorCode, badRecord } = await prepare(client, records)
     return [errorCode, badRecord]
   }
-  t.same(await refused(half('shop/1'), { value: 'plain' }), [ErrorCode.INVALID_RECORD, 1])
-  t.same(await refused(half('shop')), [ErrorCode.INVALID_RECORD, 0])
-  t.same(await refused(half('my shop/1')), [ErrorCode.INVALID_RECORD, 0])
-  t.same(await refused(half('shop/1', '', { 'ringmq-check-after-ms': '-1' })), [ErrorCode.INVALID_RECORD, 0])
-  t.same(await refused(half('shop/1')), [ErrorCode.NONE, -1])
-  t.equal((await refused(half('shop/1')))[0], ErrorCode.DUPLICATE_RESOURCE)
+  t.same(await rejected(half('shop/1'), { value: 'plain' }), [ErrorCode.INVALID_RECORD, 1])
+  t.same(await rejected(half('shop')), [ErrorCode.INVALID_RECORD, 0])
+  t.same(await rejected(half('my shop/1')), [ErrorCode.INVALID_RECORD, 0])
+  t.same(await rejected(half('shop/1', '', { 'ringmq-check-after-ms': '-1' })), [ErrorCode.INVALID_RECORD, 0])
+  t.same(await rejected(half('shop/1')), [ErrorCode.NONE, -1])
+  t.equal((await rejected(half('shop/1')))[0], ErrorCode.DUPLICATE_RESOURCE)
   t.match(await states(client), { prepared: 1 })
 })
 

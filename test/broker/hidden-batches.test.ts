@@ -42,7 +42,7 @@ for (const [where, threads] of [['in memory', undefined], ['of another thread', 
     t.equal((await read(4)).records!.length, 0)
     t.match(await offsetAt(client, 'orders', -1), { offset: 4 })
     t.match(await offsetAt(client, 'orders', 0), { offset: -1 }, 'no message is that young')
-    t.equal(waiting.underWay, 1)
+    t.equal(waiting.inFlight, 1)
     await put(batchOf(['now']))
     t.same(recordsIn(partitionsOf(await poll).get('orders/0')!.records), [{ offset: 4, value: 'now' }])
     await put(delayed)

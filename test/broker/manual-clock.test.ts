@@ -97,16 +97,16 @@ t.test('the date stands still, and goes only ahead', async t => {
 
 t.test('other brokers go by the clock of the system', async t => {
   const dataDir = await temporaryFolder(t)
-  const refused = async (options: object): Promise<string> => {
+  const rejected = async (options: object): Promise<string> => {
     const error = await startBroker({ port: 0, ...options } as BrokerOptions).then(() => undefined, error => error)
     t.ok(error instanceof ConfigError)
     return error.message
   }
   t.match(
-    await refused({ dataDir, clock: 'manual' }),
+    await rejected({ dataDir, clock: 'manual' }),
     /^clock: "manual" is not allowed; allowed: only with dataDir: "memory"/
   )
-  t.match(await refused({ dataDir: 'memory', clock: 'slow' }), /^clock: "slow" is not allowed; allowed: manual/)
+  t.match(await rejected({ dataDir: 'memory', clock: 'slow' }), /^clock: "slow" is not allowed; allowed: manual/)
   for (const options of [{}, { dataDir, threads: 1 }]) {
     const { clock } = await openBroker(t, options)
     const before = Date.now()

@@ -7,7 +7,7 @@ import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { type MetadataOpening, openMetadata, type OpenedMetadata } from '../../src/broker/metadata-opening.ts'
 import { votersOnly } from '../../src/raft/configuration.ts'
@@ -38,7 +38,7 @@ function logsOn (disk: FaultyDisk): ReactorLogs {
 async function written (
   { first = [], last = [] }: { first?: readonly MetadataRecord[], last?: readonly MetadataRecord[] } = {}
 ): Promise<{ disk: FaultyDisk, logs: ReactorLogs, folder: string }> {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const logs = logsOn(disk)
   const folder = logs.directory(metadataTopicId, 0)
   const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders(1)))
@@ -95,7 +95,7 @@ t.test('the newest snapshot, and what follows it', async t => {
   t.ok(log.firstOffset > 0 && log.firstOffset <= 10)
   t.equal(entries.appliedEnd, 20)
   t.equal(entries.machine.state.topics.size, 20)
-  t.equal(entries.pendingCount, 10)
+  t.equal(entries.uncommittedCount, 10)
   entries.commit(21 as Offset)
   t.equal(entries.appliedEnd, 21)
   await log.close()
@@ -106,7 +106,7 @@ t.test('one that is damaged is passed over', async t => {
   await damage(disk, folder, 20)
   const { entries, log } = await opened(logs)
   t.equal(entries.appliedEnd, 10)
-  t.equal(entries.pendingCount, 20)
+  t.equal(entries.uncommittedCount, 20)
   await log.close()
 })
 

@@ -53,8 +53,8 @@ t.test("who was away meanwhile begins with the leader's snapshot, and all start 
   await brokers.live()
   const clients = await Promise.all([0, 1, 2].map(async index => await openClient(t, brokers.running.get(index)!)))
   await until(async () => {
-    const answers = await Promise.all(clients.map(async client => await append(client, 'kept', 0, batchOf(['a']))))
-    return answers.some(({ errorCode }) => errorCode === 0)
+    const responses = await Promise.all(clients.map(async client => await append(client, 'kept', 0, batchOf(['a']))))
+    return responses.some(({ errorCode }) => errorCode === 0)
   }, 'one of them leads and takes writes')
   await t.rejects(createTopic(clients[2]!, 'kept'), /36/, 'it knows of it')
 })

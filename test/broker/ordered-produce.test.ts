@@ -15,14 +15,14 @@ t.test('a batch goes to the partition of its group', async t => {
   const produce = async (
     ...groups: Array<[messageGroup: string, value: string]>
   ): Promise<Array<{ index: number, errorCode: number, baseOffset: number }>> => {
-    const answer = await client.call(orderedProduce, 0, {
+    const response = await client.call(orderedProduce, 0, {
       timeoutMs: 10_000,
       topics: [{
         name: 'orders',
         groups: groups.map(([messageGroup, value]) => ({ messageGroup, records: batchOf([value]) }))
       }]
     })
-    return answer.topics[0]!.partitions as never
+    return response.topics[0]!.partitions as never
   }
   const groups = ['anna', 'ben', 'carl']
   t.match(

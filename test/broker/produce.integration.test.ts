@@ -224,7 +224,7 @@ t.test('requests in flight are answered in order, on one thread and over several
     const client = await openClient(t, await openBroker(t, options))
     await createTopic(client, 'a', 6)
     // The client itself fails when an answer comes out of turn. Long polls between the others hold up those behind them.
-    const answers = await Promise.all(Array.from({ length: 300 }, async (_, i) => {
+    const responses = await Promise.all(Array.from({ length: 300 }, async (_, i) => {
       switch (i % 4) {
         case 0:
           return (await append(client, 'a', i % 6, batchOf([`${i}`]))).errorCode
@@ -237,7 +237,7 @@ t.test('requests in flight are answered in order, on one thread and over several
             .get(`a/${i % 6}`)!.errorCode
       }
     }))
-    t.same([...new Set(answers)], [0])
+    t.same([...new Set(responses)], [0])
   }
 })
 
@@ -354,7 +354,7 @@ t.test('a producer continues its sequence in a topic that was created again, and
     (await append(client, 'orders', 0, batchOf([value], { producerId, producerEpoch: 0, baseSequence }))).errorCode
   const { NONE, MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS: retry, OUT_OF_ORDER_SEQUENCE_NUMBER: outOfOrder } = ErrorCode
   await createTopic(client, 'orders')
-  const [old, refused] = [await newProducer(), await newProducer()]
+  const [old, rejected] = [await newProducer(), await newProducer()]
   for (const sequence of [0, 1]) await send(old, sequence)
   await deleteTopic(client, 'orders')
   await createTopic(client, 'orders')
@@ -363,8 +363,8 @@ t.test('a producer continues its sequence in a topic that was created again, and
   t.same(codes, [retry, retry, retry, NONE, NONE, NONE, outOfOrder, outOfOrder])
   t.match(await readAll(client, 'orders'), { length: 2 })
 
-  t.same([await send(refused, 3), await send(refused, 2, 'x'.repeat(2 << 20))], [retry, MESSAGE_TOO_LARGE])
-  t.equal(await send(refused, 3), retry, 'an earlier batch was refused meanwhile')
+  t.same([await send(rejected, 3), await send(rejected, 2, 'x'.repeat(2 << 20))], [retry, MESSAGE_TOO_LARGE])
+  t.equal(await send(rejected, 3), retry, 'an earlier batch was refused meanwhile')
   const fresh = await newProducer()
   t.same([await send(fresh, 1), await send(fresh, 1)], [outOfOrder, outOfOrder], 'a new producer starts at 0')
 })

@@ -10,7 +10,7 @@ import { Reader } from '../../src/protocol/reader.ts'
 import { Writer } from '../../src/protocol/writer.ts'
 
 /** What no answer ever takes; a test that waits longer fails instead of hanging. */
-const answerMsMax = 60_000
+const responseTimeoutMsMax = 60_000
 
 interface Pending {
   readonly correlationId: number
@@ -74,7 +74,7 @@ export class RawClient {
   }
 
   /** Requests without an answer yet. */
-  get underWay (): number {
+  get inFlight (): number {
     return this.#pending.length
   }
 
@@ -83,7 +83,7 @@ export class RawClient {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    withinMs = answerMsMax
+    withinMs = responseTimeoutMsMax
   ): Promise<ResponseToRead<A>> {
     if (this.#isClosed) throw new Error('the connection is closed')
     const correlationId = this.#correlationNext++
@@ -116,7 +116,7 @@ export class RawClient {
       if (this.#bytes < size) return
       this.#join()
       const all = this.#chunks[0]!
-      this.#answer(all.subarray(4, size))
+      this.#respond(all.subarray(4, size))
       this.#chunks[0] = all.subarray(size)
       this.#bytes -= size
     }
@@ -126,7 +126,7 @@ export class RawClient {
     if (this.#chunks.length > 1) this.#chunks = [Buffer.concat(this.#chunks)]
   }
 
-  #answer (frame: Buffer): void {
+  #respond (frame: Buffer): void {
     const pending = this.#pending.shift()
     const correlationId = frame.readInt32BE(0)
     if (pending === undefined || pending.correlationId !== correlationId) {

@@ -86,7 +86,7 @@ async function state (): Promise<unknown> {
 
 const stranger = 'somebody'
 const strange = { protocols: [{ name: 'range', metadata: garbage }] }
-const refused: Readonly<Record<string, [expected: keyof typeof ErrorCode, ask: () => Promise<number>]>> = {
+const rejected: Readonly<Record<string, [expected: keyof typeof ErrorCode, ask: () => Promise<number>]>> = {
   'a heartbeat of a stranger': [
     'UNKNOWN_MEMBER_ID',
     async () => (await client.call(heartbeat, 4, { ...member, memberId: stranger })).errorCode
@@ -201,7 +201,7 @@ t.test('a member reads and commits', async t => {
   )
 })
 
-for (const [what, [expected, ask]] of Object.entries(refused)) {
+for (const [what, [expected, ask]] of Object.entries(rejected)) {
   t.test(what, async t => {
     const before = await state()
     t.equal(errorName(await ask()), expected)

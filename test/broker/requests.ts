@@ -35,14 +35,15 @@ export async function createTopic (
       topics: [{ name, numPartitions: partitions, replicationFactor: -1, configs }],
       timeoutMs: 30_000
     })).topics[0]!
-  let answer = await create()
+  let response = await create()
   // As clients do: on a busy machine the controller may change at any time.
   await until(
     async () =>
-      answer.errorCode !== ErrorCode.NOT_CONTROLLER || (answer = await create()).errorCode !== ErrorCode.NOT_CONTROLLER,
+      response.errorCode !== ErrorCode.NOT_CONTROLLER ||
+      (response = await create()).errorCode !== ErrorCode.NOT_CONTROLLER,
     'a controller is there'
   )
-  const { errorCode, errorMessage, topicId } = answer
+  const { errorCode, errorMessage, topicId } = response
   if (errorCode !== 0) throw new Error(`topic ${name}: error ${errorCode} ${errorMessage ?? ''}`)
   return topicId
 }
@@ -212,8 +213,8 @@ export async function offsetAt (
   const response = await client.call(listOffsets, version, {
     topics: [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }]
   })
-  const { index: _index, ...answer } = response.topics[0]!.partitions[0]!
-  return answer
+  const { index: _index, ...reply } = response.topics[0]!.partitions[0]!
+  return reply
 }
 
 /** Resolves when every partition of a topic has a leader: right after a start clients are told to try again. */

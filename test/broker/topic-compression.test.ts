@@ -2,7 +2,7 @@
 import { Consumer, MessagesStreamModes, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import t from 'tap'
 import { brokerConfig } from '../../src/base/config/config.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { batchCompressor, compressionDefaults } from '../../src/broker/topic-compression.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
@@ -45,8 +45,8 @@ t.test('a batch is compressed and is otherwise the same', async t => {
 
 t.test('what gains nothing, or is no sound batch, stays as it came', async t => {
   const compress = batchCompressor(1000, () => 0)
-  const chance = seededChance(1)
-  const random = buildBatch({ records: [{ value: Uint8Array.from({ length: 2000 }, () => chance.next() * 256) }] })
+  const rng = seededRandom(1)
+  const random = buildBatch({ records: [{ value: Uint8Array.from({ length: 2000 }, () => rng.next() * 256) }] })
   const small = batchOf(['a'.repeat(500)])
   const damaged = Uint8Array.from(batchOf(values))
   damaged[100]! ^= 1

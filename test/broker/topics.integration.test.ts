@@ -90,7 +90,7 @@ t.test('a topic is made when a client first asks, where that is allowed', async 
 t.test('topics that cannot be made', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'there')
-  const refused = async (
+  const rejected = async (
     topic: {
       name: string
       numPartitions?: number
@@ -105,25 +105,25 @@ t.test('topics that cannot be made', async t => {
     })
     return topics[0]!.errorCode
   }
-  t.equal(await refused({ name: 'there' }), ErrorCode.TOPIC_ALREADY_EXISTS)
+  t.equal(await rejected({ name: 'there' }), ErrorCode.TOPIC_ALREADY_EXISTS)
   for (const name of ['', '.', '..', 'a/b', 'x'.repeat(250), 'x'.repeat(32_767)]) {
-    t.equal(await refused({ name }), ErrorCode.INVALID_TOPIC_EXCEPTION)
+    t.equal(await rejected({ name }), ErrorCode.INVALID_TOPIC_EXCEPTION)
   }
   for (const numPartitions of [0, -2, 0x7fffffff]) {
-    t.equal(await refused({ name: 'x', numPartitions }), ErrorCode.INVALID_PARTITIONS)
+    t.equal(await rejected({ name: 'x', numPartitions }), ErrorCode.INVALID_PARTITIONS)
   }
   for (const replicationFactor of [0, 2, -2, 32767]) {
-    t.equal(await refused({ name: 'x', replicationFactor }), ErrorCode.INVALID_REPLICATION_FACTOR)
+    t.equal(await rejected({ name: 'x', replicationFactor }), ErrorCode.INVALID_REPLICATION_FACTOR)
   }
-  t.equal(await refused({ name: 'x', configs: [{ name: 'no.such', value: '1' }] }), ErrorCode.INVALID_CONFIG)
+  t.equal(await rejected({ name: 'x', configs: [{ name: 'no.such', value: '1' }] }), ErrorCode.INVALID_CONFIG)
   t.equal(
-    await refused({ name: 'x', configs: [{ name: 'y'.repeat(32_767), value: 'z'.repeat(32_767) }] }),
+    await rejected({ name: 'x', configs: [{ name: 'y'.repeat(32_767), value: 'z'.repeat(32_767) }] }),
     ErrorCode.INVALID_CONFIG,
     'a message that would be longer than the protocol can say'
   )
-  t.equal(await refused({ name: 'x', configs: [{ name: 'retention.ms', value: 'soon' }] }), ErrorCode.INVALID_CONFIG)
+  t.equal(await rejected({ name: 'x', configs: [{ name: 'retention.ms', value: 'soon' }] }), ErrorCode.INVALID_CONFIG)
   t.equal(
-    await refused({
+    await rejected({
       name: 'x',
       numPartitions: -1,
       replicationFactor: -1,
@@ -182,16 +182,16 @@ t.test('names that are longer or stranger than an answer can say', async t => {
 t.test('what nobody speaks', async t => {
   const broker = await openBroker(t)
   const other = await openClient(t, broker)
-  const answer = await other.call(apiVersions, 0, {})
-  t.match(answer.apiKeys.find(api => api.apiKey === 0), { minVersion: 0, maxVersion: 13 })
-  t.match(answer.apiKeys.find(api => api.apiKey === 1), { minVersion: 4, maxVersion: 18 })
-  t.ok(answer.apiKeys.every(({ apiKey }) => apiKey < 10_000), 'kafka-python fails at a key that Kafka does not have')
+  const response = await other.call(apiVersions, 0, {})
+  t.match(response.apiKeys.find(api => api.apiKey === 0), { minVersion: 0, maxVersion: 13 })
+  t.match(response.apiKeys.find(api => api.apiKey === 1), { minVersion: 4, maxVersion: 18 })
+  t.ok(response.apiKeys.every(({ apiKey }) => apiKey < 10_000), 'kafka-python fails at a key that Kafka does not have')
   const newer = await openClient(t, broker)
-  const question = requestFrame(apiVersions, 3, { clientSoftwareName: 'x', clientSoftwareVersion: '1' }, 77)
-  question.writeInt16BE(99, 6)
-  const answered = new Promise<Buffer>(resolve => newer.socket.once('data', resolve))
-  newer.socket.write(question)
-  const frame = await answered
+  const request = requestFrame(apiVersions, 3, { clientSoftwareName: 'x', clientSoftwareVersion: '1' }, 77)
+  request.writeInt16BE(99, 6)
+  const responded = new Promise<Buffer>(resolve => newer.socket.once('data', resolve))
+  newer.socket.write(request)
+  const frame = await responded
   t.same(
     [frame.readInt32BE(4), frame.readInt16BE(8)],
     [77, ErrorCode.UNSUPPORTED_VERSION],

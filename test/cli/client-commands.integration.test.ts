@@ -75,7 +75,7 @@ t.test('messages: text, count, offset, partition, json', async t => {
 })
 
 t.test('consume asks again where a leader has just changed', async t => {
-  let asked = 0
+  let requested = 0
   const address = await serve(t, socket => {
     socket.on('data', (request: Buffer) => {
       const writer = new Writer()
@@ -87,7 +87,7 @@ t.test('consume asks again where a leader has just changed', async t => {
           topics: [{ errorCode: 0, name: 'demo', partitions }]
         })
       } else {
-        const errorCode = asked++ === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NONE
+        const errorCode = requested++ === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NONE
         writeResponse(writer, listOffsets, 6, correlationId, {
           topics: [{ name: 'demo', partitions: [{ index: 0, errorCode, offset: 0 }] }]
         })

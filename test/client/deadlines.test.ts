@@ -11,11 +11,11 @@ import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { writeResponse } from '../../src/protocol/frame.ts'
 import { Writer } from '../../src/protocol/writer.ts'
-import { leaderAnswer, serve, serveApis } from './kit.ts'
+import { leaderResponse, serve, serveApis } from './kit.ts'
 import { blockEventLoop } from './outage-kit.ts'
 
 const ask = async (connection: Connection): Promise<number> =>
-  (await connection.ask(initProducerId, 4, { transactionTimeoutMs: 1 })).producerId
+  (await connection.request(initProducerId, 4, { transactionTimeoutMs: 1 })).producerId
 
 function response (correlationId: number): Buffer {
   const writer = new Writer()
@@ -75,16 +75,16 @@ t.test('a request without a response fails if the broker stops reading', async t
 
 t.test('a broker gets the whole timeout to create a topic, and other requests do not wait for that', async t => {
   const created = Promise.withResolvers<object>()
-  const asked = Promise.withResolvers<{ timeoutMs: number }>()
+  const requested = Promise.withResolvers<{ timeoutMs: number }>()
   const address = await serveApis(t, (api, request) => {
-    if (api !== 'createTopics') return leaderAnswer(api, address, () => 1)!
-    asked.resolve(request)
+    if (api !== 'createTopics') return leaderResponse(api, address, () => 1)!
+    requested.resolve(request)
     return created.promise
   })
-  const cluster = new Cluster({ brokers: [address], timeoutMs: 120_000, answerMs: 300 })
+  const cluster = new Cluster({ brokers: [address], timeoutMs: 120_000, responseTimeoutMs: 300 })
   t.teardown(() => cluster.close())
   const creating = cluster.createTopic('orders', 3000, 1)
-  t.match(await asked.promise, { timeoutMs: 120_000 })
+  t.match(await requested.promise, { timeoutMs: 120_000 })
   t.equal((await cluster.brokers()).length, 1)
   await sleep(400)
   created.resolve({ topics: [{ name: 'orders', errorCode: 0 }] })
@@ -92,14 +92,14 @@ t.test('a broker gets the whole timeout to create a topic, and other requests do
 })
 
 t.test('a retry that hangs is abandoned at the deadline, with the error that caused it', async t => {
-  const refused = new RingMQError('ECONNREFUSED', 'refused', { canRetry: true })
+  const rejected = new RingMQError('ECONNREFUSED', 'refused', { canRetry: true })
   let attempts = 0
   await t.rejects(
     retrying(300, async inTime => {
-      if (++attempts === 1) throw refused
+      if (++attempts === 1) throw rejected
       await inTime(new Promise(() => {}))
     }),
-    refused
+    rejected
   )
   t.equal(attempts, 2)
 })

@@ -29,10 +29,10 @@ export async function closedAddresses (count: number): Promise<Array<{ host: str
   return await Promise.all(Array.from({ length: count }, async () => ({ host: '127.0.0.1', port: await freePort() })))
 }
 
-/** A broker that answers each request as `answer` says for the API's name, now or later, but in order; `'end'` ends the connection. Requests have to be small. */
+/** A broker that answers each request as `respond` says for the API's name, now or later, but in order; `'end'` ends the connection. Requests have to be small. */
 export async function serveApis (
   t: Test,
-  answer: (api: string, request: any) => 'end' | object | Promise<object>
+  respond: (api: string, request: any) => 'end' | object | Promise<object>
 ): Promise<{ host: string, port: number }> {
   return await serve(t, socket => {
     let before = Promise.resolve()
@@ -41,9 +41,9 @@ export async function serveApis (
         end = start + lengthBytes + bytes.readUInt32BE(start)
         const reader = new Reader(bytes, start + lengthBytes, end)
         const { api, apiVersion, correlationId, codec } = readRequestHeader(reader)
-        const answered = answer(api!.name, readRequest(reader, codec!))
+        const responded = respond(api!.name, readRequest(reader, codec!))
         before = before.then(async () => {
-          const response = await answered
+          const response = await responded
           if (response === 'end') {
             socket.end()
             return
@@ -57,10 +57,10 @@ export async function serveApis (
   })
 }
 
-/** A broker that leads the job queue, and answers requests about jobs as `answer` says for the API's name. */
+/** A broker that leads the job queue, and answers requests about jobs as `respond` says for the API's name. */
 export async function serveJobs (
   t: Test,
-  answer: (api: string) => 'end' | object
+  respond: (api: string) => 'end' | object
 ): Promise<{ host: string, port: number }> {
   const address = await serveApis(t, (api, request) => {
     switch (api) {
@@ -81,17 +81,17 @@ export async function serveJobs (
           supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion: 4 }]
         }
       default:
-        return answer(api)
+        return respond(api)
     }
   })
   return address
 }
 
-/** The id of the topic that {@link leaderAnswer} tells of. */
+/** The id of the topic that {@link leaderResponse} tells of. */
 export const topicId = '0123456789abcdef'.repeat(2)
 
 /** What a broker says that leads the only partition of every topic; undefined: something else was asked. */
-export function leaderAnswer (
+export function leaderResponse (
   api: string,
   address: { host: string, port: number },
   producerId: () => number

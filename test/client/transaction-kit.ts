@@ -71,12 +71,12 @@ export async function codecsIn (address: string, topic: string): Promise<number[
 
 /** Until the test ends, clients of this process find clusters whose transactions have version 1: brokers serve both. */
 export function offerVersion1 (t: Test): void {
-  const { ask } = Connection.prototype
-  Connection.prototype.ask = async function (api, version, request) {
-    const answer = await ask.call(this, api, version, request)
-    return (api.name === 'apiVersions' ? { ...answer, finalizedFeatures: [] } : answer) as never
+  const { request: original } = Connection.prototype
+  Connection.prototype.request = async function (api, version, request) {
+    const response = await original.call(this, api, version, request)
+    return (api.name === 'apiVersions' ? { ...response, finalizedFeatures: [] } : response) as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = original
   })
 }

@@ -7,9 +7,9 @@ import { adopt } from '../../bench/process-stats.ts'
 import type { TransactionalProducer } from './client.ts'
 
 /** An answer of the server that the client made an error of. */
-export class Refusal extends Error {}
+export class Rejection extends Error {}
 
-export class AskedProcess {
+export class ClientProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>
   readonly #gone: Promise<unknown>
   #waiting: Array<PromiseWithResolvers<unknown>> = []
@@ -22,7 +22,7 @@ export class AskedProcess {
       const { answer, refusal } = JSON.parse(line) as { answer?: unknown, refusal?: string }
       const call = this.#waiting.shift()!
       if (refusal === undefined) call.resolve(answer)
-      else call.reject(new Refusal(refusal))
+      else call.reject(new Rejection(refusal))
     })
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#errors = (this.#errors + text).slice(-2_000)
@@ -54,7 +54,7 @@ export class AskedProcess {
 }
 
 /** A program that has the commands of {@link TransactionalProducer}. */
-export class AskedProducer extends AskedProcess implements TransactionalProducer {
+export class ProcessProducer extends ClientProcess implements TransactionalProducer {
   async begin (): Promise<void> {
     await this.ask('begin')
   }

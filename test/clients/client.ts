@@ -133,7 +133,7 @@ export async function until (
   withinMs = 90_000
 ): Promise<void> {
   const done = Promise.withResolvers<void>()
-  const look = (): void => {
+  const check = (): void => {
     const failure = members.find(member => member.failure !== undefined)?.failure
     if (failure !== undefined) done.reject(failure)
     else if (isThere()) done.resolve()
@@ -142,8 +142,8 @@ export async function until (
     const state = members.map(({ assigned, received }) => `[${assigned.join(' ')}] with ${received.size} records`)
     done.reject(new Error(`not within ${withinMs} ms: ${what}; the members hold ${state.join(' and ')}`))
   }, withinMs)
-  for (const member of members) member.onChange = look
-  look()
+  for (const member of members) member.onChange = check
+  check()
   await done.promise.finally(() => {
     clearTimeout(timer)
     for (const member of members) member.onChange = undefined

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
-import { AskedProducer } from './asked-process.ts'
+import { ProcessProducer } from './asked-process.ts'
 import type { Client } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, runOnFiles, toJsonLines } from './line-process.ts'
 
@@ -49,7 +49,8 @@ function goClient (name: string, folder: string): Client {
       })
     },
 
-    transact: async (broker, id, timeoutMs) => new AskedProducer([program, 'transact', broker, id, String(timeoutMs)]),
+    transact: async (broker, id, timeoutMs) =>
+      new ProcessProducer([program, 'transact', broker, id, String(timeoutMs)]),
 
     chain: {
       command: async ({ broker, input, output, group, id }) => [program, 'chain', broker, input, output, group, id]

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { kafkaClasspath, type kafkaTool, type KafkaToolOptions, runKafkaTool } from '../../bench/peers/kafka.ts'
 import { runProgram } from '../../bench/process-stats.ts'
-import { AskedProducer } from './asked-process.ts'
+import { ProcessProducer } from './asked-process.ts'
 import type { Client, Member, Sample, Target } from './client.ts'
 import { memberProcess } from './line-process.ts'
 
@@ -98,7 +98,7 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
   },
 
   transact: async (broker, id, timeoutMs) =>
-    new AskedProducer([
+    new ProcessProducer([
       'java',
       '-Xmx256m',
       '-cp',

@@ -4,7 +4,7 @@ import { copyFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
-import { AskedProducer } from './asked-process.ts'
+import { ProcessProducer } from './asked-process.ts'
 import type { Client, Target } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, toJsonLines } from './line-process.ts'
 
@@ -69,7 +69,7 @@ function pythonClient (name: string, program: string): Client {
     },
 
     transact: async (broker, id, timeoutMs) =>
-      new AskedProducer([interpreter, ...command('transact', broker, id, String(timeoutMs))], env),
+      new ProcessProducer([interpreter, ...command('transact', broker, id, String(timeoutMs))], env),
 
     chain: {
       isAlone: name === 'aiokafka',

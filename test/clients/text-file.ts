@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { closeSync, createReadStream, openSync, writeSync } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 
 const words =
   `the of and to a in that it is was he for on are with as his they be at one have this from or had by hot but some what there we can out
@@ -25,22 +25,22 @@ export interface TextFile {
  * most are sentences, some are a few words, and one in a thousand is a paragraph of some ten KB.
  */
 export async function writeTextFile (path: string, bytes: number): Promise<TextFile> {
-  const chance = seededChance(100)
+  const random = seededRandom(100)
   const file = openSync(path, 'w')
   let written = 0
   let lines = 0
   while (written < bytes) {
     let block = ''
     for (let index = 0; index < 2_000; index++, lines++) {
-      const dice = chance.next()
+      const dice = random.next()
       const count = dice < 0.001
         ? 2_000
         : dice < 0.1
-        ? 1 + Math.floor(chance.next() * 4)
-        : 6 + Math.floor(chance.next() * 20)
+        ? 1 + Math.floor(random.next() * 4)
+        : 6 + Math.floor(random.next() * 20)
       const line: string[] = []
-      for (let word = 0; word < count; word++) line.push(words[Math.floor(chance.next() * words.length)]!)
-      block += `${line.join(' ')}${dice < 0.9 ? '.' : `, ${Math.floor(chance.next() * 1e6)}`}\n`
+      for (let word = 0; word < count; word++) line.push(words[Math.floor(random.next() * words.length)]!)
+      block += `${line.join(' ')}${dice < 0.9 ? '.' : `, ${Math.floor(random.next() * 1e6)}`}\n`
     }
     written += writeSync(file, block)
   }

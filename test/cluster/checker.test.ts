@@ -1,7 +1,7 @@
 /** The checker itself: it must see every kind of broken history, name it, and accept every sound one. */
 import fc from '../properties.ts'
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { type AnomalyKind, anomalyKinds } from './anomalies.ts'
 import { check, type Report } from './checker.ts'
 import { soundHistory } from './history-model.ts'
@@ -275,7 +275,7 @@ t.test('random sound histories are accepted', async t => {
   let records = 0
   fc.assert(
     fc.property(shape, ({ seed, ...options }) => {
-      const report = check(soundHistory(seededChance(seed), options), { finished: true })
+      const report = check(soundHistory(seededRandom(seed), options), { finished: true })
       records += report.records
       if (!report.anomalies.isEmpty || !report.notes.isEmpty) throw new Error(`${report.anomalies}\n${report.notes}`)
     }),
@@ -363,9 +363,9 @@ t.test('random broken histories are refused', async t => {
     let broken = 0
     fc.assert(
       fc.property(shape, ({ seed, ...options }) => {
-        const chance = seededChance(seed)
-        const history = soundHistory(chance, options)
-        if (!break_(history, items => items[Math.floor(chance.next() * items.length)])) return true
+        const random = seededRandom(seed)
+        const history = soundHistory(random, options)
+        if (!break_(history, items => items[Math.floor(random.next() * items.length)])) return true
         broken++
         const { anomalies } = check(history, { finished: true })
         return kinds.some(kind => anomalies.counts.has(kind))
@@ -377,7 +377,7 @@ t.test('random broken histories are refused', async t => {
 })
 
 t.test('many operations', async t => {
-  const history = soundHistory(seededChance(1), { steps: 60_000, keys: 6, producers: 8, readers: 6 })
+  const history = soundHistory(seededRandom(1), { steps: 60_000, keys: 6, producers: 8, readers: 6 })
   t.ok(history.size > 20_000, `${history.size} operations`)
   t.same(check(history, { finished: true }).anomalies.examples, [])
 })

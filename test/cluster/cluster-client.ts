@@ -32,7 +32,7 @@ const restMs = 300
 const pauseMs = 10
 
 export class ClusterClient {
-  readonly answerMs: number
+  readonly responseTimeoutMs: number
   readonly #addresses: readonly string[]
   readonly #connections = new Map<string, Promise<RawClient>>()
   readonly #nodes = new Map<number, string>()
@@ -45,7 +45,7 @@ export class ClusterClient {
 
   constructor ({ addresses, answerMs }: ClusterClientOptions) {
     this.#addresses = addresses
-    this.answerMs = answerMs
+    this.responseTimeoutMs = answerMs
     this.#turn = Math.floor(Math.random() * addresses.length)
   }
 
@@ -55,7 +55,7 @@ export class ClusterClient {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    withinMs = this.answerMs
+    withinMs = this.responseTimeoutMs
   ): Promise<ResponseToRead<A>> {
     if (this.#isClosed) throw new Error('the client is closed')
     let connecting = this.#connections.get(address)
@@ -116,7 +116,11 @@ export class ClusterClient {
     return await this.metadataFrom(this.nextAddress(), topics)
   }
 
-  async metadataFrom (address: string, topics: readonly string[] | null, withinMs = this.answerMs): Promise<Metadata> {
+  async metadataFrom (
+    address: string,
+    topics: readonly string[] | null,
+    withinMs = this.responseTimeoutMs
+  ): Promise<Metadata> {
     const response = await this.call(address, metadata, 12, {
       topics: topics === null ? null : topics.map(name => ({ name })),
       allowAutoTopicCreation: false

@@ -26,7 +26,7 @@ export interface ClusterOptions {
 }
 
 const readyMsMax = 60_000
-const lookAnswerMs = 1000
+const checkTimeoutMs = 1000
 
 /** One broker through all its processes. */
 export class BrokerNode {
@@ -63,7 +63,7 @@ export class Cluster {
     this.nodes = options.network.places.map((place, index) =>
       new BrokerNode(index, place, options.each?.(index).dataDir ?? join(options.folder, `broker-${index + 1}`))
     )
-    this.#client = new ClusterClient({ addresses: this.addresses, answerMs: lookAnswerMs })
+    this.#client = new ClusterClient({ addresses: this.addresses, answerMs: checkTimeoutMs })
   }
 
   /** With empty folders, and no broker started. */
@@ -182,7 +182,7 @@ export class Cluster {
   }
 
   /** What a broker says that runs and can be reached. @throws when none answers */
-  async look (topics: readonly string[] | null): Promise<Metadata> {
+  async check (topics: readonly string[] | null): Promise<Metadata> {
     return (await this.views(topics))[0] ?? (() => {
       throw new Error('no broker answers')
     })()
@@ -205,7 +205,7 @@ export class Cluster {
 
   /** Index of the broker that leads a partition, as the newest view has it; undefined: none. */
   async leaderOf (topic: string, partition: number): Promise<number | undefined> {
-    const view = await this.look([topic])
+    const view = await this.check([topic])
     return this.#indexOf(view, view.topics[0]?.partitions.find(({ index }) => index === partition)?.leaderId ?? -1)
   }
 

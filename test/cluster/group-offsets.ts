@@ -17,8 +17,8 @@ async function atCoordinator<T> (
       { keyType: 0, coordinatorKeys: [groupId] },
       ({ coordinators }) => coordinators[0]!.errorCode === 0 ? coordinators[0] : undefined
     )
-    const answer = await ask(`${host}:${port}`).catch(() => undefined)
-    if (answer !== undefined) return answer
+    const response = await ask(`${host}:${port}`).catch(() => undefined)
+    if (response !== undefined) return response
     await sleep(20)
   }
   throw new Error(`nobody coordinates ${groupId}`)

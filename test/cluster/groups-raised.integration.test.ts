@@ -51,7 +51,7 @@ t.test('each group finds what it committed last, before, during and after', asyn
   }
   for (const groupId of groups) await work(groupId)
   const logged = async (): Promise<boolean> => {
-    const { topics } = await cluster.look(null)
+    const { topics } = await cluster.check(null)
     return topics.some(({ name, partitions }) =>
       name === groupsTopic.name && partitions.every(({ isrNodes }) => isrNodes.length === 3)
     )

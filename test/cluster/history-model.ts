@@ -3,12 +3,12 @@
  * batches that arrive after their producer gave up, batches that are refused, control batches, readers that lag, go back, or
  * are sent elsewhere by their group. Tests of the checker only.
  */
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { History, type Outcome, type Send, valueOf } from './history.ts'
 
 interface Waiting {
   readonly send: Omit<Send, 'end' | 'outcome' | 'offset'>
-  readonly refused: boolean
+  readonly rejected: boolean
   /** -1: not in the log. */
   offset: number
 }
@@ -33,12 +33,12 @@ export interface ModelOptions {
 }
 
 /** A sound history that ends with a reading of everything. */
-export function soundHistory (chance: Chance, options: ModelOptions): History {
-  return new Model(chance, options).run(options.steps)
+export function soundHistory (random: RandomSource, options: ModelOptions): History {
+  return new Model(random, options).run(options.steps)
 }
 
 class Model {
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #history = new History()
   readonly #logs: number[][]
   readonly #producers: Array<{ id: number, next: number, waiting: Waiting[] }>
@@ -47,8 +47,8 @@ class Model {
   #late: Waiting[][] = []
   #now = 0
 
-  constructor (chance: Chance, { keys, producers, readers }: ModelOptions) {
-    this.#chance = chance
+  constructor (random: RandomSource, { keys, producers, readers }: ModelOptions) {
+    this.#random = random
     this.#logs = Array.from({ length: keys }, (_, key) => {
       this.#history.addKey(`key-${key}`)
       return []
@@ -72,7 +72,7 @@ class Model {
   }
 
   #below (end: number): number {
-    return Math.floor(this.#chance.next() * end)
+    return Math.floor(this.#random.next() * end)
   }
   #pick<T> (items: readonly T[]): T {
     return items[this.#below(items.length)]!
@@ -96,7 +96,7 @@ class Model {
         break
       case 6:
       case 7:
-        this.#answer(producer.waiting)
+        this.#respond(producer.waiting)
         break
       case 8:
         if (this.#below(10) === 0) this.#giveUp(producer)
@@ -120,12 +120,12 @@ class Model {
       start: this.#now++
     }
     producer.next += count
-    producer.waiting.push({ send, refused: this.#below(10) === 0, offset: -1 })
+    producer.waiting.push({ send, rejected: this.#below(10) === 0, offset: -1 })
   }
 
   /** The oldest that is not in the log comes to it. */
   #arrive (waiting: readonly Waiting[]): void {
-    const next = waiting.find(({ offset, refused }) => offset === -1 && !refused)
+    const next = waiting.find(({ offset, rejected }) => offset === -1 && !rejected)
     if (next === undefined) return
     const log = this.#logs[next.send.key]!
     while (this.#below(10) === 0) log.push(control)
@@ -136,24 +136,24 @@ class Model {
   #arriveLate (): void {
     const waiting = this.#pick(this.#late)
     this.#arrive(waiting)
-    if (waiting.every(({ offset, refused }) => offset !== -1 || refused)) {
+    if (waiting.every(({ offset, rejected }) => offset !== -1 || rejected)) {
       this.#late = this.#late.filter(other => other !== waiting)
     }
   }
 
-  #answer (waiting: Waiting[]): void {
-    const answerable = waiting.filter(({ offset, refused }) => offset !== -1 || refused)
-    if (answerable.length === 0) return
-    const answered = this.#pick(answerable)
-    waiting.splice(waiting.indexOf(answered), 1)
-    if (answered.refused) this.#record(answered, 'fail', -1)
-    else this.#record(answered, 'ok', this.#below(20) === 0 ? -1 : answered.offset)
+  #respond (waiting: Waiting[]): void {
+    const canRespond = waiting.filter(({ offset, rejected }) => offset !== -1 || rejected)
+    if (canRespond.length === 0) return
+    const responded = this.#pick(canRespond)
+    waiting.splice(waiting.indexOf(responded), 1)
+    if (responded.rejected) this.#record(responded, 'fail', -1)
+    else this.#record(responded, 'ok', this.#below(20) === 0 ? -1 : responded.offset)
   }
 
   #giveUp (producer: { id: number, next: number, waiting: Waiting[] }): void {
     // What is refused is no part of the producer's sequence, and refused whether or not the answer comes.
-    for (const waiting of producer.waiting) this.#record(waiting, waiting.refused ? 'fail' : 'info', -1)
-    if (producer.waiting.some(({ offset, refused }) => offset === -1 && !refused)) this.#late.push(producer.waiting)
+    for (const waiting of producer.waiting) this.#record(waiting, waiting.rejected ? 'fail' : 'info', -1)
+    if (producer.waiting.some(({ offset, rejected }) => offset === -1 && !rejected)) this.#late.push(producer.waiting)
     Object.assign(producer, this.#producer())
   }
 

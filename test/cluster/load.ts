@@ -1,5 +1,5 @@
 /** All clients of one round together: raw producers and readers for each partition, users' libraries, and a last reading of everything. */
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { check, type Report } from './checker.ts'
 import { ClusterClient } from './cluster-client.ts'
 import { History } from './history.ts'
@@ -25,7 +25,7 @@ export interface LoadOptions {
 /** Pauses between batches: some are in a hurry, so that much is under way when something breaks. */
 const pacesMs = [40, 15, 5]
 const windows = [1, 5, 2]
-const answerMs = 400
+const responseTimeoutMs = 400
 const stopMs = 90_000
 
 export class Load {
@@ -45,12 +45,12 @@ export class Load {
     this.#keys = Array.from({ length: partitions }, (_, partition) => history.addKey(`${topic}/${partition}`))
     for (const [partition, key] of this.#keys.entries()) {
       const common = { history, topic, partition, key }
-      const chance = (n: number): ReturnType<typeof seededChance> => seededChance(seed * 1000 + partition * 10 + n)
+      const random = (n: number): ReturnType<typeof seededRandom> => seededRandom(seed * 1000 + partition * 10 + n)
       this.producers.push(
         new RawProducer({
           ...common,
           client: this.#client(),
-          chance: chance(0),
+          random: random(0),
           window: windows[partition % windows.length]!,
           paceMs: pacesMs[partition % pacesMs.length]!,
           tempts: true,
@@ -61,7 +61,7 @@ export class Load {
         new RawConsumer({
           ...common,
           client: this.#client(),
-          chance: chance(1),
+          random: random(1),
           asksAnyone: false,
           wanders: partition % 2 === 1,
           namesEpoch: partition % 3 !== 0
@@ -72,7 +72,7 @@ export class Load {
           new RawConsumer({
             ...common,
             client: this.#client(),
-            chance: chance(2),
+            random: random(2),
             asksAnyone: true,
             wanders: false,
             namesEpoch: true
@@ -85,7 +85,7 @@ export class Load {
       topic,
       keys: this.#keys,
       history,
-      chance: seededChance(seed * 1000 + 999),
+      random: seededRandom(seed * 1000 + 999),
       paceMs: 20
     }
     if (libraries) { for (const name of realClientNames) this.libraries.push(new RealProducer(name, real)) }
@@ -93,7 +93,7 @@ export class Load {
   }
 
   #client (): ClusterClient {
-    const client = new ClusterClient({ addresses: this.#options.addresses, answerMs })
+    const client = new ClusterClient({ addresses: this.#options.addresses, answerMs: responseTimeoutMs })
     this.#clients.push(client)
     return client
   }

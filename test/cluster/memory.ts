@@ -3,7 +3,7 @@
 const everyMs = 1000
 /** What a process takes while it starts and fills its buffers says nothing: the second half of its life counts, without this much at least. */
 const warmMs = 30_000
-const lifeMsMin = 90_000
+const lifetimeMsMin = 90_000
 
 export interface Sample {
   readonly pid: number
@@ -18,7 +18,7 @@ export interface MemoryOfBroker {
   readonly growthMiBPerMinute: number | undefined
 }
 
-interface Life {
+interface Incarnation {
   readonly moments: number[]
   readonly mebibytes: number[]
 }
@@ -26,7 +26,7 @@ interface Life {
 export class MemoryWatch {
   readonly #sample: () => ReadonlyArray<Sample | undefined>
   /** By broker, then by pid in the order of their lives. */
-  readonly #lives: Array<Map<number, Life>> = []
+  readonly #incarnations: Array<Map<number, Incarnation>> = []
   readonly #timer: NodeJS.Timeout | undefined
 
   /**
@@ -42,20 +42,20 @@ export class MemoryWatch {
 
   take (moment: number): void {
     for (const [broker, sample] of this.#sample().entries()) {
-      const lives = this.#lives[broker] ??= new Map()
+      const incarnations = this.#incarnations[broker] ??= new Map()
       if (sample === undefined) continue
-      const life = lives.get(sample.pid) ?? { moments: [], mebibytes: [] }
-      lives.set(sample.pid, life)
-      life.moments.push(moment)
-      life.mebibytes.push(sample.bytes / 2 ** 20)
+      const incarnation = incarnations.get(sample.pid) ?? { moments: [], mebibytes: [] }
+      incarnations.set(sample.pid, incarnation)
+      incarnation.moments.push(moment)
+      incarnation.mebibytes.push(sample.bytes / 2 ** 20)
     }
   }
 
   stop (): MemoryOfBroker[] {
     clearInterval(this.#timer)
-    return this.#lives.map(lives => {
-      const all = [...lives.values()].flatMap(({ mebibytes }) => mebibytes)
-      const growths = [...lives.values()].map(growthOf).filter(growth => growth !== undefined)
+    return this.#incarnations.map(incarnations => {
+      const all = [...incarnations.values()].flatMap(({ mebibytes }) => mebibytes)
+      const growths = [...incarnations.values()].map(growthOf).filter(growth => growth !== undefined)
       return {
         firstMiB: Math.round(all[0] ?? 0),
         lastMiB: Math.round(all.at(-1) ?? 0),
@@ -67,10 +67,10 @@ export class MemoryWatch {
 }
 
 /** Slope of the straight line through the samples behind what says nothing, in MiB a minute. */
-function growthOf ({ moments, mebibytes }: Life): number | undefined {
-  const lifeMs = moments.at(-1)! - moments[0]!
-  if (lifeMs < lifeMsMin) return undefined
-  const begin = moments[0]! + Math.max(warmMs, lifeMs / 2)
+function growthOf ({ moments, mebibytes }: Incarnation): number | undefined {
+  const lifetimeMs = moments.at(-1)! - moments[0]!
+  if (lifetimeMs < lifetimeMsMin) return undefined
+  const begin = moments[0]! + Math.max(warmMs, lifetimeMs / 2)
   const points = moments.map((moment, i) => ({ x: (moment - begin) / 60_000, y: mebibytes[i]! })).filter(({ x }) =>
     x >= 0
   )

@@ -16,8 +16,8 @@ for (const kind of ['proxy', 'namespaces']) {
       join(import.meta.dirname, 'network-probe.ts'),
       kind
     ], { encoding: 'utf8', timeout: 300_000 })
-    const refused = /refused: (.*)/.exec(stdout)
-    if (refused !== null) return t.pass('left out', { skip: `namespaces are not permitted here: ${refused[1]}` })
+    const rejected = /refused: (.*)/.exec(stdout)
+    if (rejected !== null) return t.pass('left out', { skip: `namespaces are not permitted here: ${rejected[1]}` })
     t.equal(status, 0, stderr)
     t.match(
       stdout,

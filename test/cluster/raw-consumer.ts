@@ -3,7 +3,7 @@
  * on purpose. Also asks where the partition ends.
  */
 import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
 import {
   baseOffsetOf,
@@ -23,7 +23,7 @@ export interface RawConsumerOptions {
   readonly topic: string
   readonly partition: number
   readonly key: number
-  readonly chance: Chance
+  readonly random: RandomSource
   /** Asks any broker, not only the leader: they may read from followers. */
   readonly asksAnyone: boolean
   /** Now and then goes back. */
@@ -98,7 +98,7 @@ export async function fetchOnce (
         currentLeaderEpoch: leaderEpoch
       }]
     }]
-  }, client.answerMs + maxWaitMs)
+  }, client.responseTimeoutMs + maxWaitMs)
   const { errorCode, records, currentLeader } = response.topics[0]!.partitions[0]!
   if (currentLeader != null && currentLeader.leaderId >= 0) {
     client.learn(topic, partition, currentLeader.leaderId, currentLeader.leaderEpoch)
@@ -136,7 +136,7 @@ export class RawConsumer {
   }
 
   async #run (): Promise<void> {
-    const { client, chance, topic, partition, wanders, asksAnyone } = this.#options
+    const { client, random, topic, partition, wanders, asksAnyone } = this.#options
     while (!this.#stopping) {
       const address = asksAnyone ? client.nextAddress() : await client.leaderOf(topic, partition)
       if (address === undefined || !await this.#poll(address)) {
@@ -144,8 +144,8 @@ export class RawConsumer {
         // Who asks followers learns of a new leader epoch only this way.
         if (asksAnyone) await client.metadata([topic]).catch(() => {})
       }
-      const dice = Math.floor(chance.next() * every)
-      if (dice === 0 && wanders) this.#wander(Math.max(0, this.#position - Math.floor(chance.next() * wanderBack)))
+      const dice = Math.floor(random.next() * every)
+      if (dice === 0 && wanders) this.#wander(Math.max(0, this.#position - Math.floor(random.next() * wanderBack)))
       else if (dice === 1 && !asksAnyone) await this.#askEnd()
     }
   }

@@ -4,7 +4,7 @@
  * is wrong, which must never be stored, and with one that was acknowledged already, which must not be stored again.
  */
 import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { batchOf } from '../broker/requests.ts'
@@ -18,7 +18,7 @@ export interface RawProducerOptions {
   readonly topic: string
   readonly partition: number
   readonly key: number
-  readonly chance: Chance
+  readonly random: RandomSource
   /** Batches under way, 1 to 5. */
   readonly window: number
   /** Pause between two rounds that went well. */
@@ -50,11 +50,11 @@ interface Identity {
 }
 
 /** Stands among error codes for no answer in time. */
-const noAnswer = -999
+const noResponse = -999
 const hastyMs = 10
 /** After so many rounds in vain it is in no hurry any more. */
 const hastyRounds = 200
-const patientMs = 200
+const longWaitMs = 200
 const temptEvery = 50
 /** Of a batch, behind its header, within the first record's text. */
 const fillingBytes = 40
@@ -67,7 +67,7 @@ export class RawProducer {
   readonly errors = new Map<string, number>()
   readonly #options: RawProducerOptions
   #identity: Identity | undefined
-  #unanswered: Batch[] = []
+  #outstanding: Batch[] = []
   #acknowledged: { batch: Batch, offset: number } | undefined
   #lastCode = 0
   #rounds = 0
@@ -97,10 +97,10 @@ export class RawProducer {
   async #run (): Promise<void> {
     const { client, topic, partition, paceMs, retryMs = hastyMs, giveUpMs = 60_000 } = this.#options
     let failedRounds = 0
-    while (!this.#stopping || this.#unanswered.length > 0) {
+    while (!this.#stopping || this.#outstanding.length > 0) {
       const identity = this.#identity ??= await this.#begin()
       const now = performance.now()
-      if (this.#unanswered.some(({ start }) => now - start > giveUpMs)) {
+      if (this.#outstanding.some(({ start }) => now - start > giveUpMs)) {
         // Refused for good by every leader there is: what came before it, and was acknowledged, is not known to the cluster.
         if (this.#lastCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
           this.faults.push(`producer of ${this.#where}: the cluster has lost its place in the sequence`)
@@ -114,14 +114,14 @@ export class RawProducer {
         continue
       }
       if (!this.#stopping) {
-        while (this.#unanswered.length < this.#options.window) this.#unanswered.push(this.#next(identity))
+        while (this.#outstanding.length < this.#options.window) this.#outstanding.push(this.#next(identity))
       }
       const wentWell = await this.#round(identity, address)
       if (wentWell && this.#options.tempts === true && ++this.#rounds % temptEvery === 0) {
         await this.#tempt(identity, address)
       }
       failedRounds = wentWell ? 0 : failedRounds + 1
-      await sleep(wentWell ? paceMs : failedRounds < hastyRounds ? retryMs : patientMs)
+      await sleep(wentWell ? paceMs : failedRounds < hastyRounds ? retryMs : longWaitMs)
     }
   }
 
@@ -138,14 +138,14 @@ export class RawProducer {
   }
 
   #giveUp (identity: Identity): void {
-    for (const batch of this.#unanswered.splice(0)) this.#record(identity, batch, 'info', -1)
+    for (const batch of this.#outstanding.splice(0)) this.#record(identity, batch, 'info', -1)
     this.#identity = undefined
     this.#acknowledged = undefined
   }
 
   #next (identity: Identity): Batch {
-    const { chance, recordsMax = 5 } = this.#options
-    const below = (end: number): number => Math.floor(chance.next() * end)
+    const { random, recordsMax = 5 } = this.#options
+    const below = (end: number): number => Math.floor(random.next() * end)
     const count = 1 + below(recordsMax)
     const filling = '.'.repeat(fillingBytes + (below(12) === 0 ? below(20_000) : below(200)))
     const first = identity.number
@@ -178,11 +178,11 @@ export class RawProducer {
   /** Sends all that is not answered, in order, at once. @returns whether all of it is now */
   async #round (identity: Identity, address: string): Promise<boolean> {
     const { client, topic, partition } = this.#options
-    const round = this.#unanswered.slice()
+    const round = this.#outstanding.slice()
     const codes = await Promise.all(round.map(async batch => {
       const { errorCode, baseOffset } = await this.#append(address, batch.bytes)
       if (errorCode === 0 || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
-        this.#unanswered.splice(this.#unanswered.indexOf(batch), 1)
+        this.#outstanding.splice(this.#outstanding.indexOf(batch), 1)
         const offset = errorCode === 0 ? baseOffset : -1
         this.#record(identity, batch, 'ok', offset)
         this.#acknowledged = { batch, offset }
@@ -196,7 +196,7 @@ export class RawProducer {
     client.forget(topic, partition, address)
     // Behind one that failed the others are out of order; so is the first, where a deposed leader lacks what came before it.
     const code = this.#lastCode = codes[failed]!
-    if (!isRetriable(code) && code !== noAnswer && code !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
+    if (!isRetriable(code) && code !== noResponse && code !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
       this.faults.push(`producer of ${this.#where}: ${errorName(code)} from ${address}`)
       this.#giveUp(identity)
     }
@@ -208,7 +208,7 @@ export class RawProducer {
     try {
       const response = await client.call(address, produce, 10, {
         acks: -1,
-        timeoutMs: client.answerMs * 2,
+        timeoutMs: client.responseTimeoutMs * 2,
         topics: [{ name: topic, partitions: [{ index: partition, records: bytes }] }]
       })
       const { errorCode, baseOffset, currentLeader } = response.topics[0]!.partitions[0]!
@@ -220,7 +220,7 @@ export class RawProducer {
       return { errorCode, baseOffset }
     } catch {
       this.#count('no answer')
-      return { errorCode: noAnswer, baseOffset: -1 }
+      return { errorCode: noResponse, baseOffset: -1 }
     }
   }
 
@@ -231,7 +231,7 @@ export class RawProducer {
   /** @throws never: what is wrong becomes a fault or shows in the history */
   async #tempt (identity: Identity, address: string): Promise<void> {
     const last = this.#acknowledged
-    if (last !== undefined && this.#options.chance.next() < 0.5) {
+    if (last !== undefined && this.#options.random.next() < 0.5) {
       const { errorCode, baseOffset } = await this.#append(address, last.batch.bytes)
       if (errorCode === 0 && last.offset !== -1 && baseOffset !== -1 && baseOffset !== last.offset) {
         this.faults.push(

@@ -4,7 +4,7 @@
  */
 import { Producer as PlatformaticProducer } from '@platformatic/kafka'
 import kafkajs, { type Consumer, type Producer } from 'kafkajs'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { sleep } from './cluster-client.ts'
 import { type History, textOf, valueIn } from './history.ts'
 import { Pulse } from './pulse.ts'
@@ -23,12 +23,12 @@ export interface RealClientOptions {
   /** By partition. */
   readonly keys: readonly number[]
   readonly history: History
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly paceMs: number
 }
 
 /** Also what a client is given to close; those that hang are left behind. */
-const answerMsMax = 3000
+const responseTimeoutMsMax = 3000
 /** One that takes longer is taken for hanging: the library has lost it. */
 const sendMsMax = 30_000
 const clientId = 'faults'
@@ -56,8 +56,8 @@ const openers = {
       bootstrapBrokers: [...addresses],
       idempotent: true,
       autocreateTopics: false,
-      requestTimeout: answerMsMax,
-      connectTimeout: answerMsMax
+      requestTimeout: responseTimeoutMsMax,
+      connectTimeout: responseTimeoutMsMax
     })
     producer.on('error', () => {})
     return {
@@ -81,8 +81,8 @@ function newKafka (addresses: readonly string[]): kafkajs.Kafka {
     clientId,
     brokers: [...addresses],
     logLevel: kafkajs.logLevel.NOTHING,
-    requestTimeout: answerMsMax,
-    connectionTimeout: answerMsMax
+    requestTimeout: responseTimeoutMsMax,
+    connectionTimeout: responseTimeoutMsMax
   })
 }
 
@@ -126,15 +126,15 @@ export class RealProducer {
         this.errors.set(text, (this.errors.get(text) ?? 0) + 1)
         await sleep(100)
       }
-      if (sender !== undefined) await within(answerMsMax, sender.close()).catch(() => {})
+      if (sender !== undefined) await within(responseTimeoutMsMax, sender.close()).catch(() => {})
     }
   }
 
   /** @returns how many records; @throws the library's error, when the history has it */
   async #send (sender: Sender, producer: number, first: number): Promise<number> {
-    const { history, keys, chance } = this.#options
-    const partition = Math.floor(chance.next() * keys.length)
-    const count = 1 + Math.floor(chance.next() * batchRecordsMax)
+    const { history, keys, random } = this.#options
+    const partition = Math.floor(random.next() * keys.length)
+    const count = 1 + Math.floor(random.next() * batchRecordsMax)
     const start = performance.now()
     const send = { producer, key: keys[partition]!, first, count, start }
     try {
@@ -202,7 +202,7 @@ export class GroupReader {
   }
 
   async stop (): Promise<void> {
-    await within(answerMsMax, this.#consumer.disconnect()).catch(() => {})
+    await within(responseTimeoutMsMax, this.#consumer.disconnect()).catch(() => {})
   }
 }
 

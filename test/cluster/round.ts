@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Chance, seededChance } from '../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import type { AnomalyKind } from './anomalies.ts'
 import type { Report } from './checker.ts'
 import { Cluster } from './cluster.ts'
@@ -71,7 +71,7 @@ const goesOnMsMax = 20_000
 export class Round {
   readonly cluster: Cluster
   readonly load: Load
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly options: RoundOptions
   readonly slowDisks: readonly SlowDisk[]
   /** By broker; a text says why there is none. */
@@ -94,14 +94,14 @@ export class Round {
     this.options = options
     this.slowDisks = slowDisks
     this.smallDisks = smallDisks
-    this.chance = seededChance(options.seed)
+    this.random = seededRandom(options.seed)
   }
 
   /** @throws with what is wrong, and the brokers' logs */
   static async run (case_: Case, options: RoundOptions): Promise<RoundResult> {
     const { network, seed, root, groups, say } = options
-    const chance = seededChance(seed + 1)
-    const below = (end: number): number => Math.floor(chance.next() * end)
+    const random = seededRandom(seed + 1)
+    const below = (end: number): number => Math.floor(random.next() * end)
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-faults-'))
     const brokers = network.places.length
     const flags = [
@@ -116,15 +116,15 @@ export class Round {
     const smallDisks = network.places.map((_, i) =>
       case_.needs === 'small disk' ? SmallDisk.mount(dataDir(i), smallDiskBytes) : 'not asked for'
     )
-    const refused = smallDisks.find(disk => typeof disk === 'string')
+    const rejected = smallDisks.find(disk => typeof disk === 'string')
     const slowDisks = network.places.map((_, i) => new SlowDisk(join(folder, `slow-${i + 1}`), dataDir(i)))
     const libraries = below(2) === 0 || case_.libraries === true
     const followerReads = brokers > 1 && below(2) === 0
     let cluster: Cluster | undefined
     let load: Load | undefined
     try {
-      if (case_.needs === 'small disk' && refused !== undefined) {
-        throw new Skipped(`no small disk can be mounted here: ${refused}`)
+      if (case_.needs === 'small disk' && rejected !== undefined) {
+        throw new Skipped(`no small disk can be mounted here: ${rejected}`)
       }
       cluster = await Cluster.start({
         network,
@@ -226,7 +226,7 @@ export class Round {
   }
 
   below (end: number): number {
-    return Math.floor(this.chance.next() * end)
+    return Math.floor(this.random.next() * end)
   }
   between (least: number, most: number): number {
     return least + this.below(most - least + 1)

@@ -14,7 +14,7 @@ t.setTimeout(600_000)
 
 const topic = 'stop'
 /** More than fit between the hand-over and an end of the connections that waits for nobody. */
-const answersWanted = 10
+const responsesWanted = 10
 const pauseMs = 50
 /** Sooner, a second signal is taken for the first one once more. */
 const signalApartMs = 600
@@ -38,15 +38,15 @@ t.test('after the hand-over a broker that stops says who leads now, over the con
   t.teardown(() => producer.close())
   t.equal((await append(producer, topic, 0, batchOf(['before']))).errorCode, ErrorCode.NONE)
   const stopped = cluster.stop(index)
-  const answers: string[] = []
+  const responses: string[] = []
   // It goes on where it is, as a client does that has not understood yet.
-  for (let refused = 0; refused < answersWanted;) {
+  for (let rejected = 0; rejected < responsesWanted;) {
     const { errorCode } = await append(producer, topic, 0, batchOf(['during']))
-    if (errorCode !== ErrorCode.NONE) refused++
-    answers.push(errorName(errorCode))
+    if (errorCode !== ErrorCode.NONE) rejected++
+    responses.push(errorName(errorCode))
     await sleep(pauseMs)
   }
-  t.same([...new Set(answers)].filter(name => name !== 'NONE'), ['NOT_LEADER_OR_FOLLOWER'], answers.join())
+  t.same([...new Set(responses)].filter(name => name !== 'NONE'), ['NOT_LEADER_OR_FOLLOWER'], responses.join())
   const { brokers, topics } = await producer.call(metadata, 12, { topics: [{ name: topic }] })
   const leader = brokers.find(({ nodeId }) => nodeId === topics[0]!.partitions[0]!.leaderId)
   t.ok(leader !== undefined && leader.port !== place.clientPort, 'metadata names another leader')
@@ -69,19 +69,19 @@ t.test('a client that never understands is not waited for without end, nor does 
     const { exited, pid } = node.process!
     const stopped = cluster.stop(index)
     const firstMs = performance.now()
-    let answers = 0
+    let responses = 0
     let signalsSent = 1
     try {
       for (;;) {
-        if ((await append(stubborn, topic, 0, batchOf(['x']))).errorCode !== ErrorCode.NONE) answers++
-        if (signalsSent < signals && answers >= answersWanted && performance.now() - firstMs > signalApartMs) {
+        if ((await append(stubborn, topic, 0, batchOf(['x']))).errorCode !== ErrorCode.NONE) responses++
+        if (signalsSent < signals && responses >= responsesWanted && performance.now() - firstMs > signalApartMs) {
           signalsSent++
           process.kill(pid, 'SIGTERM')
         }
         await sleep(pauseMs / 5)
       }
     } catch { /* the connection was closed */ }
-    t.ok(answers >= answersWanted)
+    t.ok(responses >= responsesWanted)
     t.equal((await exited).code, signals === 2 ? 143 : 0)
     await stopped
     await cluster.start(index)

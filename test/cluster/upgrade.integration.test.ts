@@ -76,12 +76,12 @@ async function raise (level: number): Promise<string> {
 /** The finalized level, as each running broker tells its clients. */
 async function levels (): Promise<Array<number | undefined>> {
   return await Promise.all(cluster.running.map(async ({ address }) => {
-    const asker = await RawClient.connect(address)
-    const { finalizedFeatures } = await asker.call(apiVersions, 3, {
+    const requester = await RawClient.connect(address)
+    const { finalizedFeatures } = await requester.call(apiVersions, 3, {
       clientSoftwareName: 'raw',
       clientSoftwareVersion: '1'
     })
-    asker.close()
+    requester.close()
     return finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel
   }))
 }

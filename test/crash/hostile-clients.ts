@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
@@ -88,11 +88,11 @@ async function makeInternalTopics ({ address }: BrokerProcess): Promise<void> {
 }
 
 async function malformed (broker: BrokerProcess, frames: number, seed: number): Promise<string> {
-  const stream = new MalformedFrames(seededChance(seed), target)
+  const stream = new MalformedFrames(seededRandom(seed), target)
   const counts = new Map<string, number>()
   let sent = 0
   let connections = 0
-  let answered = 0
+  let responded = 0
   const logLines = broker.logLines
   const send = async (until: number): Promise<void> => {
     while (sent < until) {
@@ -104,7 +104,7 @@ async function malformed (broker: BrokerProcess, frames: number, seed: number): 
         sent++
       }
       connections++
-      if (await closedAfter(broker.address, Buffer.concat(bytes)) > 0) answered++
+      if (await closedAfter(broker.address, Buffer.concat(bytes)) > 0) responded++
     }
   }
   const all = async (until: number): Promise<void> => {
@@ -119,7 +119,7 @@ async function malformed (broker: BrokerProcess, frames: number, seed: number): 
   const rss = await settles('resident bytes', () => broker.rssBytes, before.rss * 1.2 + rssMarginBytes)
   const lines = broker.logLines - logLines
   if (lines > connections) throw new Error(`${lines} log lines for ${connections} connections`)
-  return `${sent} frames on ${connections} connections, ${answered} of them answered, ${lines} log lines, RSS ${
+  return `${sent} frames on ${connections} connections, ${responded} of them answered, ${lines} log lines, RSS ${
     inMiB(before.rss)
   } -> ${inMiB(rss)} MiB; ${[...counts].map(([kind, count]) => `${count} ${kind}`).join(', ')}`
 }
@@ -167,19 +167,19 @@ async function slow (broker: BrokerProcess): Promise<string> {
   const whole = requestFrame(metadata, 9, { topics: [{ name: target }] }, 5)
   const byByte = clients.slice(0, 10).map(async ({ socket }) => {
     socket.removeAllListeners('data')
-    const answer = once(socket, 'data')
+    const response = once(socket, 'data')
     for (const byte of whole) {
       socket.write(Buffer.of(byte))
       await new Promise(resolve => setImmediate(resolve))
     }
-    const [bytes] = await answer as [Buffer]
+    const [bytes] = await response as [Buffer]
     if (bytes.readInt32BE(4) !== 5) throw new Error('a slow client got another answer than its own')
   })
   await Promise.all(byByte)
   for (const [i, { socket }] of clients.slice(10).entries()) socket.write(whole.subarray(0, 2 + i * 2))
-  const answered = await RawClient.connect(broker.address)
-  await answered.call(metadata, 9, { topics: [{ name: target }] })
-  answered.close()
+  const responded = await RawClient.connect(broker.address)
+  await responded.call(metadata, 9, { topics: [{ name: target }] })
+  responded.close()
   for (const client of clients) client.close()
   await Promise.all(clients.map(async client => await client.closed))
   return '10 clients a byte at a time, 10 that never finished'

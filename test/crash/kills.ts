@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { createTopic, readAll, whenLed } from '../broker/requests.ts'
@@ -59,8 +59,8 @@ async function runCampaign (
   kills: number,
   seed: number
 ): Promise<string> {
-  const chance = seededChance(seed)
-  const below = (end: number): number => Math.floor(chance.next() * end)
+  const random = seededRandom(seed)
+  const below = (end: number): number => Math.floor(random.next() * end)
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-kills-'))
   const options = {
     dataDir,
@@ -84,7 +84,7 @@ async function runCampaign (
     partition: i % partitions,
     history: histories[i % partitions]!,
     progress,
-    chance: seededChance(seed * 1000 + i),
+    random: seededRandom(seed * 1000 + i),
     idempotent: i % 4 !== 3
   }))
   let broker = await BrokerProcess.start(options)

@@ -1,6 +1,6 @@
 /** Producers that go on through crashes of the broker, and write into histories what they were told. */
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { append, batchOf } from '../broker/requests.ts'
@@ -78,12 +78,12 @@ export class LoadProducer {
   readonly #partition: number
   readonly #history: History
   readonly #progress: Progress
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #idempotent: boolean
   #producerId = -1
   #client: RawClient | undefined
   /** Not answered yet, oldest first: sent again, as they were, after a crash. */
-  #unanswered: Batch[] = []
+  #outstanding: Batch[] = []
   #stopping = false
   #done: Promise<void> = Promise.resolve()
 
@@ -94,7 +94,7 @@ export class LoadProducer {
       partition: number
       history: History
       progress: Progress
-      chance: Chance
+      random: RandomSource
       idempotent: boolean
     }
   ) {
@@ -103,7 +103,7 @@ export class LoadProducer {
     this.#partition = options.partition
     this.#history = options.history
     this.#progress = options.progress
-    this.#chance = options.chance
+    this.#random = options.random
     this.#idempotent = options.idempotent
   }
 
@@ -116,9 +116,9 @@ export class LoadProducer {
     this.#stopping = false
     const client = this.#client = await RawClient.connect(address)
     if (this.#idempotent && this.#producerId < 0) {
-      const answer = await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })
-      if (answer.errorCode !== 0) throw new Error(`no producer id: error ${answer.errorCode}`)
-      this.#producerId = answer.producerId
+      const response = await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })
+      if (response.errorCode !== 0) throw new Error(`no producer id: error ${response.errorCode}`)
+      this.#producerId = response.producerId
     }
     this.#done = this.#produce(client)
   }
@@ -138,26 +138,26 @@ export class LoadProducer {
   /** Rounds: a window of batches is sent together; those with a retriable error, and all behind them, go into the next round. */
   async #produce (client: RawClient): Promise<void> {
     // A producer without sequences cannot know whether what was cut off is stored; it does not send it again.
-    if (!this.#idempotent) this.#unanswered = []
+    if (!this.#idempotent) this.#outstanding = []
     try {
-      while (!this.#stopping || this.#unanswered.length > 0) {
-        while (this.#unanswered.length < (this.#idempotent ? inFlightMax : 2) && !this.#stopping) {
-          this.#unanswered.push(this.#next())
+      while (!this.#stopping || this.#outstanding.length > 0) {
+        while (this.#outstanding.length < (this.#idempotent ? inFlightMax : 2) && !this.#stopping) {
+          this.#outstanding.push(this.#next())
         }
-        const round = this.#unanswered.slice()
-        const answers = await Promise.all(round.map(async batch => {
-          const answer = await append(client, this.#topic, this.#partition, batch.bytes)
-          if (answer.errorCode === 0) this.#told(batch, answer.baseOffset)
-          return answer.errorCode
+        const round = this.#outstanding.slice()
+        const responses = await Promise.all(round.map(async batch => {
+          const response = await append(client, this.#topic, this.#partition, batch.bytes)
+          if (response.errorCode === 0) this.#told(batch, response.baseOffset)
+          return response.errorCode
         }))
         if (!this.#idempotent) {
-          this.#unanswered = []
+          this.#outstanding = []
         } else {
           // Without an earlier one that failed, one out of order is none of ours.
-          const failed = answers.findIndex(code => code !== 0)
-          if (failed >= 0) this.#check(answers[failed]!)
+          const failed = responses.findIndex(code => code !== 0)
+          if (failed >= 0) this.#check(responses[failed]!)
         }
-        if (answers.some(code => code !== 0)) await new Promise(resolve => setTimeout(resolve, resendMs))
+        if (responses.some(code => code !== 0)) await new Promise(resolve => setTimeout(resolve, resendMs))
       }
     } catch (error) {
       if (!client.isClosed) this.#progress.faults.push(`${this.name}: ${String(error)}`)
@@ -171,13 +171,13 @@ export class LoadProducer {
   }
 
   #told (batch: Batch, baseOffset: number): void {
-    this.#unanswered = this.#unanswered.filter(other => other !== batch)
+    this.#outstanding = this.#outstanding.filter(other => other !== batch)
     this.#history.isTold(this.name, batch.first, batch.count, baseOffset)
     this.#progress.add()
   }
 
   #next (): Batch {
-    const below = (end: number): number => Math.floor(this.#chance.next() * end)
+    const below = (end: number): number => Math.floor(this.#random.next() * end)
     const count = 1 + below(8)
     const first = this.#history.sends(this.name, this.#idempotent ? 'exactly-once' : 'at-most-once', count)
     // Mostly small, sometimes large enough for several writes and segments.

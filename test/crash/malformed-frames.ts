@@ -1,5 +1,5 @@
 /** An endless seeded stream of frames that are wrong in every way one can think of, and in some that chance thinks of. */
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import type { AnyApi } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
@@ -43,13 +43,13 @@ const kinds: readonly Kind[] = [
 ]
 
 export class MalformedFrames {
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #topic: string
   readonly #frames: readonly Buffer[]
 
   /** @param topic  where batches that happen to be sound may go */
-  constructor (chance: Chance, topic: string) {
-    this.#chance = chance
+  constructor (random: RandomSource, topic: string) {
+    this.#random = random
     this.#topic = topic
     this.#frames = Object.values<AnyApi>(apis).flatMap(api =>
       versionsOf(api).flatMap(version =>
@@ -160,7 +160,7 @@ export class MalformedFrames {
   }
 
   #below (end: number): number {
-    return Math.floor(this.#chance.next() * end)
+    return Math.floor(this.#random.next() * end)
   }
 
   #pick<T> (values: readonly T[]): T {

@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { RingMQ } from '../../src/index.ts'
 import { order, soon } from '../client/retries/kit.ts'
 import { MemberProcess } from '../client/retries/member-process.ts'
@@ -35,7 +35,7 @@ const flags = [
 
 /** Consumers are killed as often as said, and the broker half as often. @throws with the seed and what is wrong */
 export async function killWhileMessagesFail ({ kills, seed, say }: KillOptions): Promise<void> {
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-retries-'))
   const options = { dataDir, port: await freePort(), flags }
   // One that ends well leaves compiled code behind, with which the others start much sooner.
@@ -60,14 +60,14 @@ export async function killWhileMessagesFail ({ kills, seed, say }: KillOptions):
     const killsInAll = Math.ceil(1.5 * kills)
     for (let kill = 0; kill < killsInAll; kill++) {
       // It may be behind by the messages of one kill.
-      const next = (kill - 1 + chance.next()) * messagesForKill * aliveShare
+      const next = (kill - 1 + random.next()) * messagesForKill * aliveShare
       await order(client, Array.from({ length: messagesForKill }, (_, i) => String(kill * messagesForKill + i)))
       await until(() => done.size > next, 'the work goes on')
       if (kill % 3 === 2) {
         await broker.kill()
         broker = await BrokerProcess.start(options)
       } else {
-        const name = names[Math.floor(chance.next() * names.length)]!
+        const name = names[Math.floor(random.next() * names.length)]!
         await members.get(name)!.kill()
         start(name)
       }

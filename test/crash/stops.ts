@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { append, batchOf, createTopic, offsetAt, readAll, whenLed } from '../broker/requests.ts'
 import { until } from '../until.ts'
@@ -78,7 +78,7 @@ export async function stopUnderLoad (say: Say): Promise<void> {
         partition: i,
         history,
         progress,
-        chance: seededChance(i),
+        random: seededRandom(i),
         idempotent: true
       }))
       await Promise.all(producers.map(async producer => await producer.start(broker.address)))

@@ -3,7 +3,7 @@
  * done exactly once by each service, and only the orders that always fail may become dead letters or buried jobs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { RingMQ } from '../../src/index.ts'
 import { BrokerStorage, JobQueue } from '../../src/jobs/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
@@ -78,12 +78,12 @@ async function sendOrders (
   stop: AbortSignal
 ): Promise<Order[]> {
   const { workMsMax, seed, hasHopeless } = options
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const orders: Order[] = []
   for (let id = 0; !stop.aborted; id++) {
     const isSlow = id % slowEvery === 20
-    const slowMs = id % (3 * slowEvery) === 20 ? workMsMax : workMsMax * chance.next()
-    const workMs = Math.round(isSlow ? slowMs : 300 ** chance.next())
+    const slowMs = id % (3 * slowEvery) === 20 ? workMsMax : workMsMax * random.next()
+    const workMs = Math.round(isSlow ? slowMs : 300 ** random.next())
     const order = { id, workMs, failures: hasHopeless && id % 200 === 7 ? hopeless : id % 25 === 3 ? 1 : 0 }
     const value = JSON.stringify(order)
     orders.push(order)
@@ -98,10 +98,10 @@ async function sendOrders (
 
 /** Two processes serve. A deployment starts the new one before it stops the old one, at the same time, or afterwards. */
 async function deploy (service: Service, { deployments, print }: TrialOptions, seed: number): Promise<void> {
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   await Promise.all([service.start(), service.start()])
   for (let i = 1; i <= deployments; i++) {
-    await sleep(5000 * chance.next())
+    await sleep(5000 * random.next())
     if (i % 3 === 0) await Promise.all([service.stopOldest(), service.start()])
     else if (i % 3 === 1) await service.start().then(async () => await service.stopOldest())
     else await service.stopOldest().then(async () => await service.start())

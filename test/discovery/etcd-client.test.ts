@@ -60,19 +60,19 @@ const errorForms = {
 
 for (const [version, { gone, leaderless, stream }] of Object.entries(errorForms)) {
   t.test(`errors of ${version} keep their code and their reason`, async t => {
-    let answer = { status: 404, body: gone }
+    let reply = { status: 404, body: gone }
     const endpoint = await listen(
       t,
-      http.createServer((_request, response) => response.writeHead(answer.status).end(answer.body))
+      http.createServer((_request, response) => response.writeHead(reply.status).end(reply.body))
     )
     const etcd = new EtcdClient([endpoint], 5000)
     t.equal(await etcd.put('/k', 'v', '7'), false, 'there is no such lease')
     await etcd.revoke('7')
     await t.rejects(etcd.list('/k/'), { code: 5, message: 'etcdserver: requested lease not found' })
-    answer = { status: 503, body: leaderless }
+    reply = { status: 503, body: leaderless }
     await t.rejects(etcd.list('/k/'), { message: `${endpoint}: etcdserver: no leader` })
     for (const status of [200, 503]) {
-      answer = { status, body: stream }
+      reply = { status, body: stream }
       await t.rejects(etcd.keepAlive('7'), { message: `${endpoint}: etcdserver: no leader` })
     }
   })

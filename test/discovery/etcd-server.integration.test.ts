@@ -1,7 +1,7 @@
 /** The same with a real etcd: its JSON gateway, leases that end, restarts, silence. */
 import t from 'tap'
 import { brokerConfig } from '../../src/base/config/config.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { openDiscovery } from '../../src/discovery/discovery.ts'
 import { EtcdClient } from '../../src/discovery/etcd-client.ts'
 import { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
@@ -113,7 +113,7 @@ t.test('brokers that start at once: one founds, the others join it', options, as
   const running = new Map<string, Membership>()
   const find = async (index: number, disk: MemoryDisk): Promise<Membership> => {
     const address = `10.0.0.${index}:7001`
-    const directory = await DataDirectory.open({ path: '/data', disk, chance: seededChance(index), lock: false })
+    const directory = await DataDirectory.open({ path: '/data', disk, random: seededRandom(index), lock: false })
     const membership = await findMembership({
       config: brokerConfig({
         nodeId: `b${index}`,
@@ -124,24 +124,24 @@ t.test('brokers that start at once: one founds, the others join it', options, as
       directory,
       calls: {
         discover: async ({ host, port }) => {
-          const asked = running.get(`${host}:${port}`)
-          if (asked === undefined) throw new Error('connection refused')
-          const { clusterId, nodeId, member, metadataInitialVoters: founders, peers } = asked
+          const requested = running.get(`${host}:${port}`)
+          if (requested === undefined) throw new Error('connection refused')
+          const { clusterId, nodeId, member, metadataInitialVoters: founders, peers } = requested
           return discoveredOf(
             { clusterId, nodeId, member, founders, peers },
             { nodeName: 'any', directoryId: 'any', address: { host, port } }
           )
         },
-        answer: async () => ({ close: async () => {} }),
+        listen: async () => ({ close: async () => {} }),
         join: async ({ host, port }, request) => {
-          const asked = running.get(`${host}:${port}`)
-          if (asked === undefined) throw new Error('connection refused')
-          return world.register(asked.clusterId, request)
+          const requested = running.get(`${host}:${port}`)
+          if (requested === undefined) throw new Error('connection refused')
+          return world.register(requested.clusterId, request)
         }
       },
       logger: keepLines([]),
       signal: new AbortController().signal,
-      chance: seededChance(100 + index),
+      random: seededRandom(100 + index),
       client: { host: '10.0.0.1', port: 9092 },
       features: { min: 1, max: 1 },
       sleep: async (_ms, signal) => {

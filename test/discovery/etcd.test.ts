@@ -48,13 +48,13 @@ t.test('started together, killed and silent at any moment: one founder, each mem
     const world = new World(seed)
     const etcd = new FakeEtcd(world)
     etcd.amnesia = 0.2
-    world.network = { delayMs: () => 1 + world.chance.next() * 50, loses: () => world.chance.next() < 0.1 }
+    world.network = { delayMs: () => 1 + world.random.next() * 50, loses: () => world.random.next() < 0.1 }
     const machines = etcdMachines(world, etcd, 4)
     for (const machine of machines) machine.start()
     for (let fault = 0; fault < 30; fault++) {
-      await world.run(world.chance.next() * 400)
-      const machine = machines[Math.floor(world.chance.next() * machines.length)]!
-      const dice = world.chance.next()
+      await world.run(world.random.next() * 400)
+      const machine = machines[Math.floor(world.random.next() * machines.length)]!
+      const dice = world.random.next()
       const isFounder = etcd.keys.get('/ringmq/default/cluster')?.value.includes(
         `"nodeName":"${machine.config.nodeId}"`
       )

@@ -4,8 +4,8 @@ import { formatAddress, parseAddress } from '../../src/base/address.ts'
 import { brokerConfig, ConfigError } from '../../src/base/config/config.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
-import { seededChance } from '../../src/base/prng.ts'
-import { readDiscovered, readJoinAnswer, readJoinRequest } from '../../src/discovery/answers.ts'
+import { seededRandom } from '../../src/base/prng.ts'
+import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/discovery/answers.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { discoveredOf, foundedBy, joinedOf, type Membership } from '../../src/discovery/membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
@@ -25,10 +25,10 @@ const noCalls = {
   join: async () => {
     throw new Error('connection refused')
   },
-  answer: async () => ({ close: async () => {} })
+  listen: async () => ({ close: async () => {} })
 }
 const open = async (disk: FaultyDisk): Promise<DataDirectory> =>
-  await DataDirectory.open({ path: '/data', disk, chance: seededChance(5), lock: false })
+  await DataDirectory.open({ path: '/data', disk, random: seededRandom(5), lock: false })
 
 async function find (
   directory: DataDirectory | undefined,
@@ -41,7 +41,7 @@ async function find (
     calls,
     logger: silentLogger,
     signal: new AbortController().signal,
-    chance: seededChance(7),
+    random: seededRandom(7),
     client: { host: 'here', port: 9092 },
     features: { min: 1, max: 1 }
   })
@@ -105,7 +105,7 @@ t.test('a raft_addr without a way to others founds nothing', async t => {
 t.test('a raft_addr that is in use ends every start, also in memory', async t => {
   const taken = {
     ...noCalls,
-    answer: async () => {
+    listen: async () => {
       throw Object.assign(new Error('in use'), { code: 'EADDRINUSE' })
     }
   }
@@ -265,7 +265,7 @@ t.test('what others send is looked at before it is believed', t => {
   t.same(readDiscovered({ ...discovered, more: 'of a later version' }), discovered)
   const { clusterId: _, ...fresh } = { ...discovered, endpoints: ['a:7001'], founders: [], member: 0, nodeId: 0 }
   t.same(readDiscovered(fresh), { ...fresh, clusterId: undefined })
-  const answer = {
+  const response = {
     kind: 'joined',
     errorCode: 0,
     errorMessage: null,
@@ -275,9 +275,15 @@ t.test('what others send is looked at before it is believed', t => {
     initialVoters: [1],
     peers: [{ member: 1, nodeId: 1, host: 'a', port: 7001 }]
   }
-  t.same(readJoinAnswer(answer), { kind: 'registered', clusterId: 'x', nodeId: 2, member: 4, peers: answer.peers })
+  t.same(readJoinResponse(response), {
+    kind: 'registered',
+    clusterId: 'x',
+    nodeId: 2,
+    member: 4,
+    peers: response.peers
+  })
   const problem = (errorCode: number, errorMessage: string | null): unknown =>
-    readJoinAnswer({ ...answer, errorCode, errorMessage, nodeId: -1, member: 0, clusterId: '' })
+    readJoinResponse({ ...response, errorCode, errorMessage, nodeId: -1, member: 0, clusterId: '' })
   t.same(problem(ErrorCode.NOT_CONTROLLER, null), { kind: 'later', reason: 'NOT_CONTROLLER' })
   t.same(problem(ErrorCode.DUPLICATE_RESOURCE, 'in use'), { kind: 'taken', reason: 'in use' })
   t.same(problem(ErrorCode.UNSUPPORTED_VERSION, 'old'), { kind: 'refused', reason: 'old' })
@@ -295,7 +301,9 @@ t.test('what others send is looked at before it is believed', t => {
 
   const wrong = [null, 7, 'text', [], undefined, {}]
   for (const value of wrong) {
-    for (const read of [readDiscovered, readJoinAnswer, readJoinRequest]) t.throws(() => read(value), /not understood/)
+    for (const read of [readDiscovered, readJoinResponse, readJoinRequest]) {
+      t.throws(() => read(value), /not understood/)
+    }
   }
   const within: Readonly<Record<string, string>> = { peers: 'port', founders: 'nodeId', features: 'max' }
   const bad: ReadonlyArray<[(value: unknown) => unknown, object, Readonly<Record<string, unknown>>]> = [
@@ -310,13 +318,13 @@ t.test('what others send is looked at before it is believed', t => {
       nodeId: 1.5,
       founders: [{ member: 1 }]
     }],
-    [readJoinAnswer, answer, {
+    [readJoinResponse, response, {
       kind: 'other',
       errorCode: 'none',
       clusterId: 5,
       nodeId: 0,
       member: 2 ** 31,
-      peers: [{ ...answer.peers[0], port: 70_000 }]
+      peers: [{ ...response.peers[0], port: 70_000 }]
     }],
     [readJoinRequest, request, {
       name: 'a b',

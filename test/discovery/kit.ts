@@ -77,7 +77,7 @@ export class EtcdServer {
     await until(async () => {
       if (child.exitCode !== null) throw new Error(`etcd ended with ${child.exitCode}`)
       return await fetch(`http://${this.endpoint}/health`).then(
-        async answer => (await answer.text()).includes('true'),
+        async response => (await response.text()).includes('true'),
         () => false
       )
     }, 'etcd is healthy')

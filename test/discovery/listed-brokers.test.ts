@@ -203,20 +203,20 @@ t.test('the word of a founder that is gone does not count once others rely on th
   const world = new World()
   const machines = listedMachines(world, 3)
   const [a, b, c] = machines as [Machine, Machine, Machine]
-  let isFirstLife = true
+  let isFirstIncarnation = true
   world.network = {
     // Once it has founded, its words are long on their way to the second, and do not reach the third.
     delayMs: (from, to) =>
-      isFirstLife && a.process?.membership !== undefined && from === a.address && to === b.address ? 3000 : 1,
+      isFirstIncarnation && a.process?.membership !== undefined && from === a.address && to === b.address ? 3000 : 1,
     loses: (from, to) =>
-      isFirstLife && a.process?.membership !== undefined &&
+      isFirstIncarnation && a.process?.membership !== undefined &&
       (from === c ? to === a.address : from === a && to === c.address)
   }
   for (const machine of machines) machine.start()
   await world.run(minute, allIn([a]))
   const { clusterId } = membershipOf(a)
   await world.run(1500)
-  isFirstLife = false
+  isFirstIncarnation = false
   a.erase()
   a.start()
   await world.run(minute, allIn([a]))
@@ -251,7 +251,7 @@ t.test('others that are not first in the list wait for the first', async t => {
   t.notOk(machines.some(({ process }) => process?.membership))
 })
 
-const refusals: ReadonlyArray<[name: string, change: (machines: Machine[]) => void, message: RegExp]> = [
+const rejections: ReadonlyArray<[name: string, change: (machines: Machine[]) => void, message: RegExp]> = [
   [
     'lists that differ',
     machines => {
@@ -263,7 +263,7 @@ const refusals: ReadonlyArray<[name: string, change: (machines: Machine[]) => vo
     machines[1]!.config = { ...machines[1]!.config, nodeId: 'a' }
   }, /the same node_id "a"/]
 ]
-for (const [name, change, message] of refusals) {
+for (const [name, change, message] of rejections) {
   t.test(`refused: ${name}`, async t => {
     const world = new World()
     const machines = listedMachines(world, 3)
@@ -397,7 +397,7 @@ t.test('a name that is in use is waited for, as it may be given up; what will no
   await world.run(minute, allIn([twin]))
   t.match(membershipOf(twin), { nodeId: 2, member: 4 })
   twin.erase()
-  world.refuses = true
+  world.rejects = true
   const process = twin.start()
   await world.run(minute)
   t.match(process.error?.message, /does not take this broker in: too old/)

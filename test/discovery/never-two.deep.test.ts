@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import { decode } from '../../src/base/encoding/msgpack.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { DirectoryIdentity } from '../../src/disk/data-directory.ts'
 import type { FaultyDisk } from '../disk/faulty-disk.ts'
 import { testSeeds } from '../seeds.ts'
@@ -44,7 +44,7 @@ function readPlace (disk: FaultyDisk): DirectoryIdentity | undefined {
 class Storm {
   readonly world: World
   readonly listed: readonly Machine[]
-  readonly #chance
+  readonly #random
   /** What every folder has ever been, by cluster and member. */
   readonly #claims = new Map<string, string>()
   readonly #nodes = new Map<string, string>()
@@ -58,7 +58,7 @@ class Storm {
   #calm = false
 
   constructor (seed: number) {
-    this.#chance = seededChance(seed ^ 0x5eed)
+    this.#random = seededRandom(seed ^ 0x5eed)
     this.world = new World(seed)
     const count = this.#below(4) + 2
     const lossy = this.#below(2) * 0.1
@@ -72,12 +72,12 @@ class Storm {
     }
     this.world.network = {
       delayMs: from =>
-        this.#chance.next() < (from === this.#slowest ? 0.7 : slow) && !this.#calm
+        this.#random.next() < (from === this.#slowest ? 0.7 : slow) && !this.#calm
           ? this.#below(3000)
           : 1 + this.#below(10),
       loses: (from, to) =>
         !this.#calm &&
-        (this.#chance.next() < lossy ||
+        (this.#random.next() < lossy ||
           (this.#cut !== undefined && this.#cut.includes(from.address) && this.#cut.includes(to)))
     }
     this.world.check = () => this.#check()
@@ -153,7 +153,7 @@ class Storm {
   #onPlace (machine: Machine): void {
     if (this.#calm) return
     // The one that knows most is lost while its word is on its way to others, and comes back knowing nothing.
-    if (this.#chance.next() < 0.5) {
+    if (this.#random.next() < 0.5) {
       this.#slowest = machine.address
       this.world.later(this.#below(1500), () => {
         this.#slowest = undefined
@@ -175,9 +175,9 @@ class Storm {
     if (this.#calm) return
     const { machines } = this.world
     const machine = machines[this.#below(machines.length)]!
-    const dice = this.#chance.next()
+    const dice = this.#random.next()
     if (machine.process === undefined) machine.start()
-    else if (dice < 0.2) machine.kill(this.#chance.next() < 0.5)
+    else if (dice < 0.2) machine.kill(this.#random.next() < 0.5)
     else if (dice < 0.45) this.#erase(machine)
     else if (dice < 0.55) this.#cut = [machines[this.#below(machines.length)]!.address, machine.address]
     else if (dice < 0.65) this.#cut = undefined
@@ -185,7 +185,7 @@ class Storm {
   }
 
   /** Once there may be data, no more disks are lost than a cluster survives. */
-  #erase (machine: Machine, isBack = this.#chance.next() < 0.7): void {
+  #erase (machine: Machine, isBack = this.#random.next() < 0.7): void {
     const place = this.established === undefined
       ? undefined
       : this.world.machines.map(placeOf).find(place => place?.clusterId === this.established)
@@ -196,7 +196,7 @@ class Storm {
   }
 
   #below (count: number): number {
-    return Math.floor(this.#chance.next() * count)
+    return Math.floor(this.#random.next() * count)
   }
 }
 

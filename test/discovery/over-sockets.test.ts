@@ -3,10 +3,10 @@ import t from 'tap'
 import { brokerConfig } from '../../src/base/config/config.ts'
 import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
-import { cryptoChance, seededChance } from '../../src/base/prng.ts'
+import { cryptoRandom, seededRandom } from '../../src/base/prng.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { discoveredOf, joinedOf, type Membership } from '../../src/discovery/membership.ts'
-import type { Answering, PeerCalls as PeerCallsPort } from '../../src/discovery/peer-calls.ts'
+import type { DiscoveryListener, PeerCalls as PeerCallsPort } from '../../src/discovery/peer-calls.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
@@ -22,7 +22,7 @@ t.setTimeout(600_000)
 
 interface Found {
   readonly membership: Membership
-  readonly answering: Answering
+  readonly responding: DiscoveryListener
 }
 
 t.test('three brokers found a cluster; a fourth finds it', async t => {
@@ -42,7 +42,7 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
     const directory = await DataDirectory.open({
       path: '/data',
       disk: new MemoryDisk(),
-      chance: seededChance(index),
+      random: seededRandom(index),
       lock: false
     })
     const port = ports[index]!
@@ -57,7 +57,7 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
       calls,
       logger,
       signal: stopping.signal,
-      chance: cryptoChance,
+      random: cryptoRandom,
       client: { host: '127.0.0.1', port: 9092 },
       features: { min: 1, max: 1 }
     })
@@ -67,9 +67,9 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
       directoryId: directory.identity.directoryId,
       address: { host: '127.0.0.1', port }
     }
-    const answering = await calls.answer({ host: '127.0.0.1', port }, () => discoveredOf(joined, self))
-    t.teardown(async () => await answering.close())
-    return { membership, answering }
+    const responding = await calls.listen({ host: '127.0.0.1', port }, () => discoveredOf(joined, self))
+    t.teardown(async () => await responding.close())
+    return { membership, responding }
   }
 
   const first = start(0)
@@ -104,7 +104,7 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
     scheduler: nodeScheduler,
     logger: keepLines([])
   })
-    .answer({ host: '127.0.0.1', port: ports[3]! }, () => ({}))
+    .listen({ host: '127.0.0.1', port: ports[3]! }, () => ({}))
   await again.close()
   t.pass('its port is free again')
 })
@@ -122,19 +122,19 @@ t.test('a member that looks for one of its own is heard by a broker that would f
   await t.rejects(
     findMembership({
       config: brokerConfig({ raftAddr: `127.0.0.1:${port}`, discoveryEndpoints: `127.0.0.1:${port}` }),
-      directory: await DataDirectory.open({ path: '/data', disk: new MemoryDisk(), chance: cryptoChance, lock: false }),
+      directory: await DataDirectory.open({ path: '/data', disk: new MemoryDisk(), random: cryptoRandom, lock: false }),
       calls: {
         discover: async (to, timeoutMs) => await calls.discover(to, timeoutMs),
         join: async (to, request, timeoutMs) => await calls.join(to, request, timeoutMs),
-        answer: async (at, discovered, sought) =>
-          await calls.answer(at, discovered, clusterId => {
+        listen: async (at, discovered, sought) =>
+          await calls.listen(at, discovered, clusterId => {
             sought?.(clusterId)
             if (sought !== undefined) heard.resolve()
           })
       },
       logger: silentLogger,
       signal: new AbortController().signal,
-      chance: cryptoChance,
+      random: cryptoRandom,
       client: { host: '127.0.0.1', port: 9092 },
       features: { min: 1, max: 1 },
       // As long as it takes on a busy machine.

@@ -23,8 +23,8 @@ const request = {
 /** Member 2 of cluster `ours` asks those that were peers, whose addresses are of these clusters now. */
 async function ask (
   clusters: Readonly<Record<string, string>>
-): Promise<CameBack & { readonly asked: readonly string[] }> {
-  const asked: string[] = []
+): Promise<CameBack & { readonly requested: readonly string[] }> {
+  const requested: string[] = []
   const back = await comeBack(
     {
       config: brokerConfig(),
@@ -37,7 +37,7 @@ async function ask (
             { nodeName: 'b1', directoryId: 'd1', address }
           ),
         join: async ({ host }) => {
-          asked.push(host)
+          requested.push(host)
           return clusters[host] === 'ours'
             ? {
               kind: 'joined',
@@ -49,7 +49,7 @@ async function ask (
             }
             : { kind: 'joined', errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'too old for this cluster' }
         },
-        answer: async () => ({ close: async () => {} })
+        listen: async () => ({ close: async () => {} })
       }
     },
     Object.keys(clusters).map((host, index) => ({
@@ -59,18 +59,18 @@ async function ask (
       port: 7001
     }))
   )
-  return { ...back, asked }
+  return { ...back, requested }
 }
 
 t.test('an address that another cluster has by now is not asked for a place: it could give one', async t => {
   t.same(await ask({ '10.0.0.1': 'ours', '10.0.0.3': 'another' }), {
-    asked: ['10.0.0.1'],
+    requested: ['10.0.0.1'],
     peers: [{ member: 1, nodeId: 1, host: '10.0.0.1', port: 7001 }],
-    refusal: undefined
+    rejection: undefined
   })
   t.same(
     await ask({ '10.0.0.3': 'another' }),
-    { asked: [], peers: [], refusal: undefined },
+    { requested: [], peers: [], rejection: undefined },
     'and its refusal says nothing about the place here'
   )
 })

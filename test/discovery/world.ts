@@ -7,7 +7,7 @@ import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts
 import type { Logger } from '../../src/base/logging/logger.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'
-import { seededChance, type Chance } from '../../src/base/prng.ts'
+import { seededRandom, type RandomSource } from '../../src/base/prng.ts'
 import { readJoinRequest } from '../../src/discovery/answers.ts'
 import type { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
@@ -47,12 +47,12 @@ export interface Table {
 
 export class World {
   now = 0
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly tables = new Map<string, Table>()
   readonly machines: Machine[] = []
   readonly lines: string[] = []
   /** The controller takes nobody in. */
-  refuses = false
+  rejects = false
   network: Network = { delayMs: () => 1, loses: () => false }
   /** Called after every event. */
   check: () => void = () => {}
@@ -60,7 +60,7 @@ export class World {
   #order = 0
 
   constructor (seed = 1) {
-    this.chance = seededChance(seed)
+    this.random = seededRandom(seed)
   }
 
   machine (options: MachineOptions): Machine {
@@ -119,7 +119,7 @@ export class World {
   register (clusterId: string, request: unknown): object {
     const { name, directoryId, raftHost, raftPort } = readJoinRequest(request)
     const table = this.tables.get(clusterId)!
-    const refused = (errorCode: number, errorMessage: string): object => ({
+    const rejected = (errorCode: number, errorMessage: string): object => ({
       kind: 'joined',
       errorCode,
       errorMessage,
@@ -129,14 +129,14 @@ export class World {
       initialVoters: [],
       peers: []
     })
-    if (!this.hasQuorum(table)) return refused(ErrorCode.NOT_CONTROLLER, 'no leader')
-    if (this.refuses) return refused(ErrorCode.UNSUPPORTED_VERSION, 'too old')
+    if (!this.hasQuorum(table)) return rejected(ErrorCode.NOT_CONTROLLER, 'no leader')
+    if (this.rejects) return rejected(ErrorCode.UNSUPPORTED_VERSION, 'too old')
     const rival = this.machines.find(({ process }) =>
       process?.membership?.clusterId === clusterId && process.config.nodeId === name &&
       process.directoryId !== directoryId
     )
     if (rival !== undefined) {
-      return refused(ErrorCode.DUPLICATE_RESOURCE, `node_id ${name} is used by another broker that runs`)
+      return rejected(ErrorCode.DUPLICATE_RESOURCE, `node_id ${name} is used by another broker that runs`)
     }
     const nodeId = table.nodes.get(name) ?? table.nodes.size + 1
     table.nodes.set(name, nodeId)
@@ -224,9 +224,9 @@ export class Machine {
   #newDisk (): FaultyDisk {
     const { world } = this
     return new FaultyDisk({
-      chance: world.chance,
+      random: world.random,
       schedule: (delayMs, work) => world.later(delayMs, work),
-      delayMs: () => world.chance.next() * 3
+      delayMs: () => world.random.next() * 3
     })
   }
 }
@@ -242,7 +242,7 @@ export class Process implements PeerCalls {
   /** Why it stopped. */
   error: Error | undefined
   listensAt: string | undefined
-  #answer: (() => Discovered) | undefined
+  #respond: (() => Discovered) | undefined
 
   constructor (machine: Machine) {
     this.machine = machine
@@ -262,7 +262,7 @@ export class Process implements PeerCalls {
       const directory = await DataDirectory.open({
         path: '/data',
         disk: machine.disk,
-        chance: world.chance,
+        random: world.random,
         lock: false
       })
       this.directoryId = directory.identity.directoryId
@@ -272,7 +272,7 @@ export class Process implements PeerCalls {
         calls: this,
         logger,
         signal: this.stopping.signal,
-        chance: world.chance,
+        random: world.random,
         client: { host: parseAddress(machine.address)!.host, port: 9092 },
         features: { min: 1, max: 1 },
         sleep: async (ms, signal) => await this.#sleep(ms, signal),
@@ -321,33 +321,33 @@ export class Process implements PeerCalls {
     })
   }
 
-  #listen (address: string, answer: () => Discovered): void {
+  #listen (address: string, respond: () => Discovered): void {
     if (this.machine.world.at(address) !== undefined) throw new Error(`${address} is in use`)
     this.listensAt = address
-    this.#answer = answer
+    this.#respond = respond
   }
 
-  async answer (
+  async listen (
     at: HostPort,
-    answer: () => Discovered,
+    respond: () => Discovered,
     sought: (clusterId: string) => void = () => {}
-  ): ReturnType<PeerCalls['answer']> {
-    this.#listen(formatAddress(at), answer)
+  ): ReturnType<PeerCalls['listen']> {
+    this.#listen(formatAddress(at), respond)
     const { address, world } = this.machine
     world.later(seekMsMax, () => {
-      const clusterId = this.#answer === answer ? world.soughtAt(address) : undefined
+      const clusterId = this.#respond === respond ? world.soughtAt(address) : undefined
       if (clusterId !== undefined) sought(clusterId)
     })
     return {
       close: async () => {
         this.listensAt = undefined
-        this.#answer = undefined
+        this.#respond = undefined
       }
     }
   }
 
   async discover (to: HostPort, timeoutMs: number): Promise<unknown> {
-    return await this.#call(to, timeoutMs, process => process.#answer?.())
+    return await this.#call(to, timeoutMs, process => process.#respond?.())
   }
 
   async join (to: HostPort, request: object, timeoutMs: number): Promise<unknown> {
@@ -370,9 +370,9 @@ export class Process implements PeerCalls {
       if (world.network.loses(machine, address)) return
       world.later(world.network.delayMs(machine.address, address), () => {
         const process = world.at(address)
-        const answer = process === undefined ? undefined : ask(process)
+        const response = process === undefined ? undefined : ask(process)
         if (process !== undefined && world.network.loses(process.machine, machine.address)) return
-        const bytes = answer === undefined ? undefined : encode(answer)
+        const bytes = response === undefined ? undefined : encode(response)
         world.later(
           world.network.delayMs(address, machine.address),
           () => bytes === undefined ? reject(new Error('connection refused')) : resolve(decode(bytes))

@@ -7,7 +7,7 @@
  */
 import { dirname } from 'node:path'
 import { assert } from '../../src/base/assert.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import type { Disk, DiskDone, DiskFile, FileStat } from '../../src/disk/disk.ts'
 import { FileTree, isIn, movedPath } from '../../src/disk/file-tree.ts'
 import { FaultyFile } from './faulty-file.ts'
@@ -25,7 +25,7 @@ export type DiskOperation =
 
 export interface FaultyDiskOptions {
   /** Allows {@link FaultyDisk.crash} and {@link FaultyDisk.kill}; without it nothing beyond the files is kept. */
-  readonly chance?: Chance
+  readonly random?: RandomSource
   /** Runs `work` after `delayMs`, never at once. Default: a microtask or a timer. */
   readonly schedule?: (delayMs: number, work: () => void) => void
   /** How long an operation takes; default 0. */
@@ -66,7 +66,7 @@ export class FaultyDisk implements Disk {
   /** The descriptors of the process that uses this disk. */
   readonly descriptors = new Set<{ readonly path: string, readonly bytes: number }>()
   bytesRead = 0
-  readonly #chance: Chance | undefined
+  readonly #random: RandomSource | undefined
   readonly #schedule: (delayMs: number, work: () => void) => void
   readonly #wallMs: () => number
   readonly #options: FaultyDiskOptions
@@ -88,14 +88,14 @@ export class FaultyDisk implements Disk {
       this.#nextId = before.#nextId
       this.capacity = before.capacity
     }
-    this.#chance = options.chance
+    this.#random = options.random
     this.#schedule = options.schedule ?? defaultSchedule
     this.delayMs = options.delayMs ?? (() => 0)
     this.#wallMs = options.wallMs ?? (() => 0)
   }
 
   get canCrash (): boolean {
-    return this.#chance !== undefined
+    return this.#random !== undefined
   }
 
   /** The size of each file, by its path. */
@@ -118,7 +118,7 @@ export class FaultyDisk implements Disk {
     for (const { file, parts, position } of this.#inFlight) {
       let at = position
       for (const part of parts) {
-        const kept = this.#chance!.next() < 0.5 ? part.length : Math.floor(this.#chance!.next() * part.length)
+        const kept = this.#random!.next() < 0.5 ? part.length : Math.floor(this.#random!.next() * part.length)
         file.write(part.subarray(0, kept), at)
         at += kept
         if (kept < part.length) break
@@ -130,13 +130,13 @@ export class FaultyDisk implements Disk {
 
   /** The machine loses power: as {@link kill}, but of what was not synced, anything may be missing. */
   crash (): FaultyDisk {
-    assert(this.#chance !== undefined, 'only a disk with chance can crash')
+    assert(this.#random !== undefined, 'only a disk with chance can crash')
     this.kill()
-    const kept = Math.floor(this.#chance.next() * (this.#nameChanges.length + 1))
+    const kept = Math.floor(this.#random.next() * (this.#nameChanges.length + 1))
     for (const change of this.#nameChanges.slice(0, kept)) applyName(this.#durableNames, change)
     this.#nameChanges = []
     const durable = this.#durableNames.entries()
-    for (const file of new Set(durable.map(([, file]) => file))) file.crash(this.#chance)
+    for (const file of new Set(durable.map(([, file]) => file))) file.crash(this.#random)
     for (const [path] of this.#names.entries()) this.#names.delete(path)
     for (const [path, file] of durable) this.#names.set(path, file)
     return new FaultyDisk(this.#options, this)
@@ -277,7 +277,7 @@ export class FaultyDisk implements Disk {
   }
 
   syncFailed (file: FaultyFile, last: number): void {
-    if (this.#chance !== undefined) file.syncFailed(last, this.#chance)
+    if (this.#random !== undefined) file.syncFailed(last, this.#random)
   }
 
   #turn (operation: DiskOperation, path: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** A file of a {@link FaultyDisk}: its bytes as reads see them, and what a crash would leave of them. */
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { SparseBytes } from '../../src/disk/sparse-bytes.ts'
 
 const sectorBytes = 512
@@ -56,8 +56,8 @@ export class FaultyFile {
   }
 
   /** A sync failed: the pages are marked clean, so no later sync writes them either. Some got through. */
-  syncFailed (last: number, chance: Chance): void {
-    for (const change of this.#take(last)) if (chance.next() < 0.5) apply(this.#durable!, change)
+  syncFailed (last: number, random: RandomSource): void {
+    for (const change of this.#take(last)) if (random.next() < 0.5) apply(this.#durable!, change)
   }
 
   #take (last: number): Change[] {
@@ -67,14 +67,14 @@ export class FaultyFile {
   }
 
   /** Power is lost: of what was not synced, each change is there, missing, or there in some sectors only. */
-  crash (chance: Chance): void {
+  crash (random: RandomSource): void {
     for (const change of this.#changes) {
-      const fate = chance.next()
+      const fate = random.next()
       if (fate < 0.4) continue
       if (fate < 0.7 || 'size' in change) apply(this.#durable!, change)
       else {
         for (let at = 0; at < change.bytes.length; at += sectorBytes) {
-          if (chance.next() < 0.5) {
+          if (random.next() < 0.5) {
             this.#durable!.write(change.bytes.subarray(at, at + sectorBytes), change.position + at)
           }
         }

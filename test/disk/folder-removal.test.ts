@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import { RealDisk } from '../../src/disk/disk.ts'
 import { endRemovals, removeLogFolder } from '../../src/disk/folder-removal.ts'
@@ -44,10 +44,10 @@ t.test('a log that was removed stays removed, and can be made anew', async t => 
 t.test('whenever the machine stops, a log is there whole or not at all', async t => {
   const seen = { whole: 0, gone: 0 }
   for (let seed = 0; seed < 200; seed++) {
-    const chance = seededChance(seed)
-    let left = 1 + Math.floor(chance.next() * 6)
+    const random = seededRandom(seed)
+    let left = 1 + Math.floor(random.next() * 6)
     const stopped = Promise.withResolvers<void>()
-    const disk = new FaultyDisk({ chance, schedule: (_, work) => queueMicrotask(work) })
+    const disk = new FaultyDisk({ random, schedule: (_, work) => queueMicrotask(work) })
     const directory = await makeLog(disk, '/topics')
     disk.fault = () => {
       if (--left === 0) stopped.resolve()

@@ -1,7 +1,7 @@
 /** What a start makes of terms and votes that the process before it had not made durable. */
 import t from 'tap'
 import type { Term } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { type DiskOperation, FaultyDisk } from './faulty-disk.ts'
 
@@ -13,7 +13,7 @@ const seeds = 50
 /** A process that is killed while its vote in term 5 is on its way: the operation `held` never ends. */
 async function killedWhile (held: DiskOperation, seed: number): Promise<FaultyDisk> {
   const disk = new FaultyDisk({
-    chance: seededChance(seed),
+    random: seededRandom(seed),
     schedule: (delayMs, work) => {
       if (delayMs === 0) queueMicrotask(work)
     }

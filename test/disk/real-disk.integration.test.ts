@@ -3,7 +3,7 @@ import t from 'tap'
 import fs from 'node:fs'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { cryptoChance } from '../../src/base/prng.ts'
+import { cryptoRandom } from '../../src/base/prng.ts'
 import type { Offset, PartitionIndex, TopicId } from '../../src/base/domain/ids.ts'
 import { DataDirectory, partitionFolder, spendReserve } from '../../src/disk/data-directory.ts'
 import { Descriptors } from '../../src/disk/descriptors.ts'
@@ -141,7 +141,7 @@ t.test('hard states: grouped, durable, compacted', async t => {
 
 t.test('a data folder has one holder, keeps its identity and knows how it was left', async t => {
   const disk = new RealDisk()
-  const options = { path: join(root, 'data'), disk, chance: cryptoChance, lock: true }
+  const options = { path: join(root, 'data'), disk, random: cryptoRandom, lock: true }
   const first = await DataDirectory.open(options)
   t.equal(first.cleanStop, true)
   await t.rejects(DataDirectory.open(options), FolderLockedError)
@@ -174,8 +174,9 @@ t.test('two folders with one inode on two devices are two', async t => {
     const disk = new RealDisk()
     const path = join(root, name)
     const stat = disk.stat.bind(disk)
-    disk.stat = async asked => asked === path ? { id: 2, device, size: 0, modifiedMs: 0 } : await stat(asked)
-    return await DataDirectory.open({ path, disk, chance: cryptoChance, lock: true })
+    disk.stat = async requested =>
+      requested === path ? { id: 2, device, size: 0, modifiedMs: 0 } : await stat(requested)
+    return await DataDirectory.open({ path, disk, random: cryptoRandom, lock: true })
   }
   const [first, second] = [await open('device-1', 1), await open('device-2', 2)]
   await t.rejects(open('device-1-elsewhere', 1), FolderLockedError)
@@ -185,7 +186,7 @@ t.test('two folders with one inode on two devices are two', async t => {
 
 t.test('the reserve leaves three quarters of what is free, and grows when there is room', async t => {
   const disk = new RealDisk()
-  const directory = await DataDirectory.open({ path: join(root, 'crowded'), disk, chance: cryptoChance, lock: false })
+  const directory = await DataDirectory.open({ path: join(root, 'crowded'), disk, random: cryptoRandom, lock: false })
   const sizeWith = async (freeMiB: number): Promise<number> => {
     disk.freeBytes = async () => freeMiB << 20
     const filled = await directory.fillReserve()
@@ -203,7 +204,7 @@ t.test('a reserve that a kill left half written is filled to its full size', asy
   const directory = await DataDirectory.open({
     path: join(root, 'half'),
     disk: new RealDisk(),
-    chance: cryptoChance,
+    random: cryptoRandom,
     lock: false
   })
   fs.writeFileSync(join(directory.metaFolder, 'reserve'), new Uint8Array(5000))
@@ -215,7 +216,7 @@ t.test('a start on a full disk uses the reserve', async t => {
   const disk = new FaultyDisk()
   disk.capacity = 16 << 20
   const open = async (): Promise<DataDirectory> =>
-    await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false })
+    await DataDirectory.open({ path: '/data', disk, random: cryptoRandom, lock: false })
   const first = await open()
   await first.fillReserve()
   await first.close(true)
@@ -225,7 +226,7 @@ t.test('a start on a full disk uses the reserve', async t => {
 })
 
 t.test('a folder that is gone from its path is unlocked all the same', async () => {
-  const options = { path: join(root, 'gone'), disk: new RealDisk(), chance: cryptoChance, lock: true }
+  const options = { path: join(root, 'gone'), disk: new RealDisk(), random: cryptoRandom, lock: true }
   const directory = await DataDirectory.open(options)
   const elsewhere = `${options.path}-elsewhere`
   fs.renameSync(options.path, elsewhere)
@@ -238,7 +239,7 @@ t.test('a data folder notices that it was removed, emptied or replaced', async t
   const disk = new RealDisk()
   const path = join(root, 'removed', 'data')
   const open = async (): Promise<DataDirectory> =>
-    await DataDirectory.open({ path, disk, chance: cryptoChance, lock: false })
+    await DataDirectory.open({ path, disk, random: cryptoRandom, lock: false })
   const directory = await open()
   t.equal(await directory.isThere(), true)
   fs.renameSync(path, `${path}.old`)
@@ -254,7 +255,7 @@ t.test('a folder in which nothing can be made is refused at once, and says why',
   skip: process.platform !== 'linux' && 'there is no /proc'
 }, async t => {
   const open = async (path: string): Promise<DataDirectory> =>
-    await DataDirectory.open({ path, disk: new RealDisk(), chance: cryptoChance, lock: true })
+    await DataDirectory.open({ path, disk: new RealDisk(), random: cryptoRandom, lock: true })
   await t.rejects(open('/proc/ringmq/data'), {
     message: 'data_dir /proc/ringmq/data cannot be used: no folder can be made there'
   })
@@ -276,7 +277,7 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
       stdio: ['ignore', 'pipe', 'inherit']
     })
     await new Promise(resolve => child.stdout.once('data', resolve))
-    const options = { path: one, disk: new RealDisk(), chance: cryptoChance, lock: true }
+    const options = { path: one, disk: new RealDisk(), random: cryptoRandom, lock: true }
     await t.rejects(DataDirectory.open(options), FolderLockedError)
     child.kill('SIGKILL')
     await new Promise(resolve => child.once('exit', resolve))
@@ -288,7 +289,7 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
 t.test('a data folder remembers that the machine stopped, until a stop in order', async t => {
   const disk = new FaultyDisk()
   const open = async (bootId: string): Promise<DataDirectory> =>
-    await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false, bootId })
+    await DataDirectory.open({ path: '/data', disk, random: cryptoRandom, lock: false, bootId })
   const doubts = ({ cleanStop, sameBoot }: DataDirectory): boolean => !cleanStop && !sameBoot
   const first = await open('one')
   t.notOk(doubts(first))

@@ -14,7 +14,7 @@ import { type Place, type StorageKind, storageKinds } from './matrix-places.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const patientMs = 60_000
+const longWaitMs = 60_000
 /** The timeout of a storage in the rows that wait for it. */
 const impatientMs = 1500
 const shortTtrMs = 3000
@@ -29,7 +29,7 @@ class Cell {
   readonly #observer: JobStorage
 
   private constructor (place: Place, timeoutMs: number) {
-    this.#observer = place.storage(patientMs)
+    this.#observer = place.storage(longWaitMs)
     this.queue = new JobQueue({ storage: place.storage(timeoutMs) })
     this.link = place.link
   }
@@ -163,7 +163,7 @@ const rows: Record<string, Row> = {
     queue: async (t, cell) => {
       const job = await cell.reserve()
       const [waiting, earlier] = [cell.queue.reserve('b'), cell.queue.put('c', 'before')]
-      const stopping = cell.queue.stop({ timeout: patientMs })
+      const stopping = cell.queue.stop({ timeout: longWaitMs })
       t.equal(await waiting, undefined)
       await t.rejects(cell.queue.reserve('a'), { code: 'CLOSED' })
       const later = await cell.queue.put('c', 'by the worker')
@@ -182,7 +182,7 @@ const rows: Record<string, Row> = {
         await stopped.promise
         followUp = await cell.queue.put('a', '')
       }, { concurrency: 3 })
-      const stopping = cell.queue.stop({ timeout: patientMs })
+      const stopping = cell.queue.stop({ timeout: longWaitMs })
       stopped.resolve()
       await stopping
       t.strictSame(
@@ -195,7 +195,7 @@ const rows: Record<string, Row> = {
   'stop twice': {
     queue: async (t, cell) => {
       const job = await cell.reserve()
-      const stops = [cell.queue.stop({ timeout: patientMs }), cell.queue.stop()]
+      const stops = [cell.queue.stop({ timeout: longWaitMs }), cell.queue.stop()]
       await cell.queue.delete(job)
       await Promise.all([...stops, cell.queue.stop()])
       await cell.queue.stop()
@@ -208,7 +208,7 @@ const rows: Record<string, Row> = {
         await task.stop()
         await cell.queue.stop()
       })
-      const stops = [cell.queue.stop({ timeout: patientMs }), task.stop(), task.stop()]
+      const stops = [cell.queue.stop({ timeout: longWaitMs }), task.stop(), task.stop()]
       begun.resolve()
       await Promise.all(stops)
       t.strictSame([cell.errors, await cell.find(id)], [[], undefined], 'also the stops inside the handler resolve')
@@ -230,7 +230,7 @@ const rows: Record<string, Row> = {
       t.strictSame(await cell.find(released.id), untouched)
     },
     task: async (t, cell) => {
-      const heeding = await cell.handle(async (_, { signal }) => await sleep(patientMs, undefined, { signal }))
+      const heeding = await cell.handle(async (_, { signal }) => await sleep(longWaitMs, undefined, { signal }))
       const deaf = await cell.handle(hang)
       const last = await cell.handle(hang)
       await deaf.task.stop({ timeout: 10 })
@@ -290,7 +290,7 @@ const rows: Record<string, Row> = {
   'slow handler': {
     queue: async (t, cell) => {
       const job = await cell.reserve(shortTtrMs)
-      const stopping = cell.queue.stop({ timeout: patientMs })
+      const stopping = cell.queue.stop({ timeout: longWaitMs })
       for (let touches = 0; touches < 7; touches++) await Promise.all([sleep(shortTtrMs / 6), cell.queue.touch(job)])
       await cell.queue.delete(job)
       await stopping
@@ -301,7 +301,7 @@ const rows: Record<string, Row> = {
         async (_, { signal }) => await sleep(1.2 * shortTtrMs, undefined, { signal }),
         { ttrMs: shortTtrMs }
       )
-      await cell.queue.stop({ timeout: patientMs })
+      await cell.queue.stop({ timeout: longWaitMs })
       t.strictSame(
         [runs, cell.errors, await cell.find(id)],
         [[id], [], undefined],
@@ -360,7 +360,7 @@ t.test('the matrix', async t => {
   t.capture(console, 'error', () => {})
   const kinds = await storageKinds(t)
   block.cells = 2 * kinds.filter(({ skip }) => skip === undefined).length
-  for (const [event, { isOutage = false, timeoutMs = patientMs, ...checks }] of Object.entries(rows)) {
+  for (const [event, { isOutage = false, timeoutMs = longWaitMs, ...checks }] of Object.entries(rows)) {
     await t.test(event, async t => {
       t.jobs = 2 * kinds.length
       for (const kind of kinds.filter(({ name }) => !isOutage || name !== 'memory')) {

@@ -99,9 +99,9 @@ export class Model {
           return [undefined, undefined]
         }
         const isDone = job.token === token
-        const answer = await storage.finish({ id: job.id, topic: job.topic }, token, command.outcome)
+        const response = await storage.finish({ id: job.id, topic: job.topic }, token, command.outcome)
         if (isDone) this.#finish(job, command.outcome)
-        return [isDone, answer]
+        return [isDone, response]
       }
       case 'extend': {
         const [job, token = 'none'] = this.#pick(command)

@@ -142,7 +142,7 @@ export class Detour {
   }
 
   /** Waits for the next statement with this word, and ends its connection when the server has answered. */
-  async loseAnswerTo (word: string): Promise<void> {
+  async loseResponseTo (word: string): Promise<void> {
     const { bytes, near, far } = await this.#catch(word)
     far.removeAllListeners('data').once('data', () => near.destroy())
     far.write(bytes)

@@ -40,17 +40,17 @@ t.test('MariaDB', options, async t => {
     const storage = await open(t, detour.url, 'lost')
     const unknown = { code: 'UNAVAILABLE', canRetry: true }
 
-    let lost = detour.loseAnswerTo('INSERT')
+    let lost = detour.loseResponseTo('INSERT')
     await t.rejects(storage.put([newJob('a')]), unknown)
     await lost
     t.match(await storage.counts(), new Map([['a', { ready: 1 }]]), 'put once')
 
-    lost = detour.loseAnswerTo('COMMIT')
+    lost = detour.loseResponseTo('COMMIT')
     await t.rejects(storage.put([newJob('a'), newJob('a')]), unknown)
     await lost
     t.match(await storage.counts(), new Map([['a', { ready: 3 }]]), 'put once')
 
-    lost = detour.loseAnswerTo('COMMIT')
+    lost = detour.loseResponseTo('COMMIT')
     await t.rejects(storage.claim(['a'], 1, 'lost'), unknown)
     await lost
     t.match(await storage.counts(), new Map([['a', { ready: 2, reserved: 1 }]]))
@@ -60,7 +60,7 @@ t.test('MariaDB', options, async t => {
     t.match(await claim(storage, ['a'], 1, 'next'), [{ id: 1, attempts: 2 }], 'its TTR is over')
 
     const [third] = await storage.claim(['a'], 1, 'third')
-    lost = detour.loseAnswerTo('DELETE')
+    lost = detour.loseResponseTo('DELETE')
     await t.rejects(storage.finish(third!, 'third', { to: 'deleted' }), unknown)
     await lost
     t.equal(await storage.find(third!.id), undefined)
@@ -70,7 +70,7 @@ t.test('MariaDB', options, async t => {
     const detour = await Detour.open(t, server)
     const storage = await open(t, detour.url, 'again')
     await storage.put([newJob('a')])
-    const lost = detour.loseAnswerTo('SET state')
+    const lost = detour.loseResponseTo('SET state')
     // The server may hold the job for the lost connection until it has noticed its end.
     let claimed: StoredJob[] = []
     await until(async () => (claimed = await storage.claim(['a'], 1, 'token')).length > 0)

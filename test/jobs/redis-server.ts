@@ -100,7 +100,7 @@ export class RedisServer {
    * was put back.
    */
   async age (prefix: string, ms: number): Promise<void> {
-    const answer = await this.call(
+    const response = await this.call(
       'EVAL',
       `
       for _, key in ipairs(redis.call('KEYS', ARGV[1] .. ':{*')) do
@@ -115,6 +115,6 @@ export class RedisServer {
       prefix,
       String(ms)
     )
-    if (answer !== ':1') throw new Error(answer)
+    if (response !== ':1') throw new Error(response)
   }
 }

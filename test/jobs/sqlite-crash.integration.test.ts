@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
 import { firstSeed } from '../seeds.ts'
 import { claim } from './kit.ts'
@@ -19,7 +19,7 @@ const linesMax = 150
 
 t.test('kill -9', async t => {
   const path = join(t.testdir(), 'jobs.db')
-  const chance = seededChance(firstSeed)
+  const random = seededRandom(firstSeed)
   const said: Record<string, number[]> = { put: [], got: [], deleting: [], deleted: [] }
 
   /** Runs the program until it has said so many lines. */
@@ -43,7 +43,7 @@ t.test('kill -9', async t => {
   }
 
   await Promise.all(Array.from({ length: processes }, async () => {
-    for (let kill = 0; kill < kills / processes; kill++) await runAndKill(1 + Math.floor(chance.next() * linesMax))
+    for (let kill = 0; kill < kills / processes; kill++) await runAndKill(1 + Math.floor(random.next() * linesMax))
   }))
 
   t.ok(said.deleted!.length > 0 && said.put!.length > said.deleted!.length)

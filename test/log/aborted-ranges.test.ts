@@ -88,7 +88,7 @@ class Written {
   }
 
   /** Where the oldest open transaction begins. */
-  get stableEnd (): number {
+  get lastStableOffset (): number {
     return Math.min(this.rows.at(-1)!.next, ...[...this.#open.values()].map(([first]) => first!.base))
   }
 
@@ -135,7 +135,7 @@ t.test('from every offset a reader gets all that was committed, in order, and co
           host = await LogHost.open(input)
         }
         const reader = new SegmentReader({ disk })
-        const end = log.stableEnd
+        const end = log.lastStableOffset
         const isFor = log.rows.filter(row => row.isFor && row.next <= end)
         for (const { base: from } of log.rows) {
           const seen: BatchSeen[] = []

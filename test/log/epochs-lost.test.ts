@@ -1,6 +1,6 @@
 /** A list of terms that is damaged, gone, or of another time than the batches: by it a log would vote for anybody, or take anything. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
@@ -17,7 +17,7 @@ const path = `${directory}/leader-epochs`
 const terms = [1, 1, 3, 3, 3, 4, 4, 6, 6, 6, 6, 9]
 
 async function filled (segmentBytesMax: number): Promise<{ disk: FaultyDisk, host: LogHost }> {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, bootId: 'a', config: { segmentBytesMax } })
   for (const term of terms) host.append(batchOf(1, 40), term)
   await host.flush()
@@ -120,7 +120,7 @@ function termsIn (log: Log): Array<Term | undefined> {
 t.test('older batches come where a segment was cut at its beginning, and it stops before a checkpoint says so', async t => {
   for (const how of ['kill', 'crash'] as const) {
     for (const cut of [0, 4]) {
-      const disk = new FaultyDisk({ chance: seededChance(1) })
+      const disk = new FaultyDisk({ random: seededRandom(1) })
       // Four batches a segment.
       const config = { segmentBytesMax: 4 * batchOf(1, 40).length }
       const host = await LogHost.open({ directory, disk, bootId: 'a', config })
@@ -153,7 +153,7 @@ t.test('a list that an earlier version left wrong is made right from the batches
     { wrong: [[2, 0], [3, 2], [5, 8]], start: 0, before: undefined }
   ]) {
     for (const stop of ['close', 'kill'] as const) {
-      const disk = new FaultyDisk({ chance: seededChance(1) })
+      const disk = new FaultyDisk({ random: seededRandom(1) })
       const host = await LogHost.open({ directory, disk, bootId: 'a', config })
       for (const term of real) host.append(batchOf(1, 40), term)
       await host.flush()
@@ -182,7 +182,7 @@ const longer = [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5]
 const fourEach: Partial<LogConfig> = { segmentBytesMax: 4 * batchOf(1, 40).length }
 
 async function closedLog (): Promise<FaultyDisk> {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, bootId: 'a', config: fourEach })
   for (const term of longer) host.append(batchOf(1, 40), term)
   await host.flush()
@@ -221,7 +221,7 @@ t.test('a batch whose term is damaged, which no checksum shows, leaves the list 
 })
 
 t.test('a start does not read the whole log because removed segments are still there', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, bootId: 'a', config: fourEach })
   for (const term of longer) host.append(batchOf(1, 40), term)
   await host.flush()
@@ -267,7 +267,7 @@ for (const { when, moments } of [{ when: 'written', moments: 20 }, { when: 'unde
     // So many that their index entries are saved: what stands before the last one is not read again.
     const terms = [1, 1, ...Array<number>(600).fill(5)]
     for (const operations of Array(moments).keys()) {
-      const disk = new FaultyDisk({ chance: seededChance(1) })
+      const disk = new FaultyDisk({ random: seededRandom(1) })
       const config: Partial<LogConfig> = { flush: 'interval', flushIntervalMs: 1, indexIntervalBytes: 1 }
       const host = await LogHost.open({ directory, disk, bootId: 'a', config })
       for (const term of terms.slice(0, 2)) host.append(batchOf(1, 40), term)

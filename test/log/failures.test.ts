@@ -1,7 +1,7 @@
 /** A disk that fails, fills up or is slow, under a log that is in use. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { StateSnapshots } from '../../src/log/state-snapshots.ts'
 import { offsetName, offsetOfName } from '../../src/log/segment.ts'
@@ -17,7 +17,7 @@ async function logFiles (disk: FaultyDisk): Promise<number[]> {
 }
 
 t.test('a failed sync cuts what was not durable, and a later power loss keeps what comes after', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, bootId: 'a' })
   host.append(batchOf(2, 50))
   await host.flush()
@@ -28,7 +28,7 @@ t.test('a failed sync cuts what was not durable, and a later power loss keeps wh
   host.log.flush(host)
   await host.settle(() => host.events.includes('cut'))
   t.same(
-    [host.log.logEndOffset, host.log.durableEndOffset, host.log.refusal, host.log.pendingBytes],
+    [host.log.logEndOffset, host.log.durableEndOffset, host.log.rejection, host.log.unflushedBytes],
     [2, 2, 'sync-failed', 0]
   )
   t.throws(() => host.append(batchOf(1, 1)), /refuses/)
@@ -42,7 +42,7 @@ t.test('a failed sync cuts what was not durable, and a later power loss keeps wh
 })
 
 t.test('under interval a failed background sync cuts to what was synced before', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(2) })
+  const disk = new FaultyDisk({ random: seededRandom(2) })
   const host = await LogHost.open({ directory, disk, config: { flush: 'interval', flushIntervalMs: 10 } })
   host.append(batchOf(1, 50))
   await host.flush()
@@ -55,7 +55,7 @@ t.test('under interval a failed background sync cuts to what was synced before',
   await host.settle(() => host.events.includes('cut'))
   t.equal(host.log.logEndOffset, 1)
   await host.settle(() => host.events.includes('broken'))
-  t.equal(host.log.refusal, 'broken', 'a disk that syncs nothing cannot be repaired')
+  t.equal(host.log.rejection, 'broken', 'a disk that syncs nothing cannot be repaired')
   await host.log.close()
 })
 
@@ -70,12 +70,12 @@ for (const flush of ['always', 'os'] as const) {
     for (let i = 0; i < 3; i++) host.append(batchOf(1, 70_000))
     host.log.flush(host)
     await host.settle(() => host.events.includes('cut'))
-    t.same([host.log.refusal, host.log.logEndOffset], ['full', 1])
+    t.same([host.log.rejection, host.log.logEndOffset], ['full', 1])
     t.equal((await readAll(host, reader)).length, 1)
     await host.settle(() => host.events.includes('none'))
     host.log.maintain(1000, host)
     await host.settle(() => host.events.filter(event => event === 'none').length === 2)
-    t.equal(host.log.refusal, 'full')
+    t.equal(host.log.rejection, 'full')
     disk.capacity = Infinity
     host.log.maintain(2000, host)
     await host.settle(() => host.events.includes('ready'))
@@ -86,7 +86,7 @@ for (const flush of ['always', 'os'] as const) {
 }
 
 t.test('a file whose sync found the disk full is replaced, and the log goes on', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 500 } })
   host.append(batchOf(1, 300))
   await host.flush()
@@ -95,13 +95,13 @@ t.test('a file whose sync found the disk full is replaced, and the log goes on',
   host.append(batchOf(1, 300))
   host.log.flush(host)
   await host.settle(() => host.idle)
-  t.same([host.log.refusal, host.log.logEndOffset], ['full', 1])
+  t.same([host.log.rejection, host.log.logEndOffset], ['full', 1])
   host.log.maintain(1000, host)
   await host.waitFor('ready')
   host.append(batchOf(1, 300))
   host.log.flush(host)
   await host.settle(() => host.idle)
-  t.same([host.log.refusal, host.log.durableEndOffset, host.log.segmentCount], [undefined, 2, 2])
+  t.same([host.log.rejection, host.log.durableEndOffset, host.log.segmentCount], [undefined, 2, 2])
 })
 
 t.test('a disk that takes 50 ms a sync holds up only its own log', async t => {
@@ -168,7 +168,7 @@ for (
   ] as const
 ) {
   t.test(`a roll that fails leaves no file behind: ${what}`, async t => {
-    const disk = new FaultyDisk({ chance: seededChance(3) })
+    const disk = new FaultyDisk({ random: seededRandom(3) })
     const config = { segmentBytesMax: 3000 }
     const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
     for (let i = 0; i < 2; i++) host.append(batchOf(1, 1000))
@@ -190,7 +190,7 @@ for (
 }
 
 t.test('a roll that fails, and whose file cannot be removed, ends the log; what was durable is there when it is opened again', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(3) })
+  const disk = new FaultyDisk({ random: seededRandom(3) })
   const config = { segmentBytesMax: 3000 }
   const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   for (let i = 0; i < 2; i++) host.append(batchOf(1, 1000))
@@ -203,8 +203,8 @@ t.test('a roll that fails, and whose file cannot be removed, ends the log; what 
   }
   host.append(batchOf(1, 1500))
   host.log.flush(host)
-  await host.settle(() => host.log.refusal === 'broken' || host.events.includes('ready'))
-  t.equal(host.log.refusal, 'broken')
+  await host.settle(() => host.log.rejection === 'broken' || host.events.includes('ready'))
+  t.equal(host.log.rejection, 'broken')
   await host.log.close()
   disk.fault = undefined
   t.same(await logFiles(disk), [0, 2])
@@ -233,7 +233,7 @@ t.test('under os a sync claims only the segments that were synced, whatever roll
   let holds: readonly string[] = []
   let syncs = ''
   const disk = new FaultyDisk({
-    chance: { next: () => 0, uint32: () => 0 }, // all that is not synced is lost
+    random: { next: () => 0, uint32: () => 0 }, // all that is not synced is lost
     delayMs: (operation, path) => operation === 'sync' && holds.includes(syncs = path) ? 1 : 0,
     schedule: (delayMs, work) => {
       if (delayMs > 0) held.push({ path: syncs, work })
@@ -278,7 +278,7 @@ t.test('under os a sync claims only the segments that were synced, whatever roll
 })
 
 t.test('under interval a repair removes producer states of what it cuts', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(2) })
+  const disk = new FaultyDisk({ random: seededRandom(2) })
   const config = { flush: 'interval', flushIntervalMs: 10 } as const
   const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   const put = async (term: number): Promise<void> => {
@@ -313,7 +313,7 @@ t.test('under interval a repair removes producer states of what it cuts', async 
 })
 
 t.test('producer states that were cut do not come back with the power, when the log has grown past them', async t => {
-  const disk = new FaultyDisk({ chance: { next: () => 0, uint32: () => 0 } })
+  const disk = new FaultyDisk({ random: { next: () => 0, uint32: () => 0 } })
   const snapshots = await StateSnapshots.open(disk, directory, 0 as Offset)
   await snapshots.save(3 as Offset, Uint8Array.of(3))
   await snapshots.truncate(2 as Offset)

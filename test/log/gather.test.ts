@@ -126,7 +126,7 @@ class Bench {
   }
 
   takeGroup (): void {
-    if (this.#group >= 0 || !this.appender.hasPending) return
+    if (this.#group >= 0 || !this.appender.hasUnwritten) return
     this.appender.takeGroup()
     this.#group = this.appender.groupEndOffset < 0 ? this.#end : this.appender.groupEndOffset
   }
@@ -151,10 +151,10 @@ class Bench {
     this.#position = last === undefined ? 0 : last.position + last.bytes.length
   }
 
-  /** From every batch on, up to one that `chance` points at, in pieces of at most `bytesMax`. */
-  compare (chance: number, bytesMax: number): void {
+  /** From every batch on, up to one that `random` points at, in pieces of at most `bytesMax`. */
+  compare (random: number, bytesMax: number): void {
     for (const [i, batch] of this.batches.entries()) {
-      const until = i + 1 + Math.floor(chance * (this.batches.length - i - 1))
+      const until = i + 1 + Math.floor(random * (this.batches.length - i - 1))
       this.gather(i, until, bytesMax)
       if (batch.gone && batch.base >= this.#writtenEnd) throw new Error('what is not written cannot be gone')
     }
@@ -228,7 +228,7 @@ t.test('what is gathered from any batch on is what was appended, or its block is
       fc.integer({ min: 2, max: 24 }),
       fc.double({ min: 0, max: 1, noNaN: true }),
       fc.integer({ min: 1, max: 6000 }),
-      (steps, blocks, chance, bytesMax) => {
+      (steps, blocks, random, bytesMax) => {
         const bench = new Bench(blocks)
         for (const one of steps) {
           bench.turn++
@@ -256,7 +256,7 @@ t.test('what is gathered from any batch on is what was appended, or its block is
               break
           }
           bench.turn++
-          bench.compare(chance, bytesMax)
+          bench.compare(random, bytesMax)
         }
       }
     ),

@@ -24,7 +24,7 @@ import {
 } from '../../src/record/record-batch.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 
-const patienceMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
+const timeoutMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
 
 export interface OpenInput {
   readonly directory: string
@@ -45,7 +45,7 @@ export class LogHost implements EffectSink {
   readonly #effects: Effect[] = []
   readonly #mailbox: Message[] = []
   /** Effects that have not posted yet: each does once. */
-  #underWay = 0
+  #inFlight = 0
   #wake: (() => void) | undefined
 
   constructor (log: Log) {
@@ -75,7 +75,7 @@ export class LogHost implements EffectSink {
 
   /** Nothing is being done, nor waits. */
   get idle (): boolean {
-    return this.#underWay + this.#effects.length + this.#mailbox.length === 0
+    return this.#inFlight + this.#effects.length + this.#mailbox.length === 0
   }
 
   /** Runs what is ready, without waiting for the disk. */
@@ -83,9 +83,9 @@ export class LogHost implements EffectSink {
     for (let i = 0; i < 10_000; i++) {
       const effect = this.#effects.shift()
       if (effect !== undefined) {
-        this.#underWay++
+        this.#inFlight++
         effect.run(message => {
-          this.#underWay--
+          this.#inFlight--
           this.#mailbox.push(message)
           this.#wake?.()
         })
@@ -114,7 +114,7 @@ export class LogHost implements EffectSink {
     let timer: NodeJS.Timeout | undefined
     await new Promise<void>((resolve, reject) => {
       this.#wake = resolve
-      timer = setTimeout(() => reject(new Error('no completion came')), patienceMs)
+      timer = setTimeout(() => reject(new Error('no completion came')), timeoutMs)
     })
     clearTimeout(timer)
     this.#wake = undefined

@@ -1,7 +1,7 @@
 /** Syncs of `interval` that end late: after a cut, a truncation, or when the log has begun anew. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { type DiskOperation, FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
@@ -17,7 +17,7 @@ class HoldingDisk extends FaultyDisk {
   constructor () {
     const held: (() => void)[] = []
     super({
-      chance: seededChance(1),
+      random: seededRandom(1),
       schedule: (delayMs, work) => {
         if (delayMs > 0) held.push(work)
         else queueMicrotask(work)
@@ -124,7 +124,7 @@ t.test('a sync of the old files that fails does not hide that a log has begun an
   await rest(host)
   t.same(host.events, ['none', 'truncated'])
   t.same(
-    [host.log.refusal, host.log.logStartOffset, host.log.logEndOffset, host.log.lastTerm],
+    [host.log.rejection, host.log.logStartOffset, host.log.logEndOffset, host.log.lastTerm],
     [undefined, 100, 100, 7]
   )
   for (let i = 0; i < 2; i++) host.append(batchOf(1, 50), 8)
@@ -151,7 +151,7 @@ t.test('the start that is asked for does not outlive the batches that a failed s
   await host.settle(() => host.events.includes('ready'))
   host.log.maintain(2000, host)
   await rest(host)
-  t.same([host.log.logStartOffset, host.log.logEndOffset, host.log.needsUpkeep], [0, 0, false])
+  t.same([host.log.logStartOffset, host.log.logEndOffset, host.log.needsMaintenance], [0, 0, false])
   await put(host, 12)
   const killed = await LogHost.open({ directory, disk: disk.kill(), config, bootId: 'a' })
   t.same([killed.log.logStartOffset, killed.log.logEndOffset], [0, 12], 'none of the new ones was deleted')
@@ -171,12 +171,12 @@ t.test('a start above what is written waits until that is written', async t => {
   disk.holds = undefined
   host.log.deleteBefore(5 as Offset, host)
   await rest(host)
-  t.same([host.log.logStartOffset, host.log.durableEndOffset, host.log.needsUpkeep], [3, 3, true])
+  t.same([host.log.logStartOffset, host.log.durableEndOffset, host.log.needsMaintenance], [3, 3, true])
   disk.release()
   await rest(host)
   host.log.maintain(1000, host)
   await rest(host)
-  t.same([host.log.logStartOffset, host.log.durableEndOffset, host.log.needsUpkeep], [5, 7, false])
+  t.same([host.log.logStartOffset, host.log.durableEndOffset, host.log.needsMaintenance], [5, 7, false])
 })
 
 t.test('a new start does not sync a file beside a write that does', async t => {

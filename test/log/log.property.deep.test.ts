@@ -1,7 +1,7 @@
 /** The whole log against a plain array of batches: any sequence of appends, flushes, reads, cuts, crashes and restarts. */
 import t from 'tap'
 import fc from '../properties.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import type { FlushMode } from '../../src/log/log.ts'
@@ -104,7 +104,7 @@ class Model {
 
 async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: number): Promise<void> {
   let flush = firstFlush
-  let disk = new FaultyDisk({ chance: seededChance(seed) })
+  let disk = new FaultyDisk({ random: seededRandom(seed) })
   const pool = new BlockPool(16 * 1024, 1024)
   const model = new Model()
   let term = 1
@@ -174,9 +174,9 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       if (!Buffer.from(batch.bytes).equals(expected[index]!.bytes)) fail()
     })
   }
-  const settleRefusal = async (): Promise<void> => {
-    for (let i = 0; i < 50 && host.log.refusal !== undefined; i++) {
-      if (host.log.refusal === 'broken') {
+  const settleRejection = async (): Promise<void> => {
+    for (let i = 0; i < 50 && host.log.rejection !== undefined; i++) {
+      if (host.log.rejection === 'broken') {
         // What a failed sync left in the page cache is trusted by whoever opens the log again: see docs/internals/storage.md, "Limits".
         disk.fault = undefined
         await host.log.close()
@@ -186,13 +186,13 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       }
       host.log.maintain(nowMs += 10, host)
       const before = host.events.length
-      await host.settle(() => host.log.refusal === undefined || host.events.length > before)
+      await host.settle(() => host.log.rejection === undefined || host.events.length > before)
     }
-    if (host.log.refusal !== undefined) fail()
+    if (host.log.rejection !== undefined) fail()
   }
   const syncModel = (): void => {
     configuredEnd = Math.min(configuredEnd, host.log.logEndOffset)
-    if (host.log.refusal === undefined) model.ghosts = []
+    if (host.log.rejection === undefined) model.ghosts = []
     if (host.log.logEndOffset < model.end) {
       model.ghosts = [...model.batches.filter(batch => batch.next > host.log.logEndOffset), ...model.ghosts]
       model.cutTo(host.log.logEndOffset)
@@ -207,8 +207,8 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
   for (const one of steps) {
     host.drain()
     syncModel()
-    if (host.log.refusal !== undefined) {
-      await settleRefusal()
+    if (host.log.rejection !== undefined) {
+      await settleRejection()
       syncModel()
     }
     switch (one.do) {
@@ -222,7 +222,7 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       }
       case 'flush':
         host.log.flush(host)
-        await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.refusal !== undefined)
+        await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.rejection !== undefined)
         break
       case 'start-flush':
         host.log.flush(host)
@@ -257,13 +257,13 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
         const candidates = [from, ...model.batches.filter(batch => batch.next > from).map(batch => batch.next)]
         const offset = candidates[Math.floor(one.at * (candidates.length - 1))]!
         host.log.truncate(offset as Offset, host)
-        await host.settle(() => host.log.refusal !== 'truncating')
-        if (host.log.refusal === undefined && host.log.logEndOffset !== offset) {
+        await host.settle(() => host.log.rejection !== 'truncating')
+        if (host.log.rejection === undefined && host.log.logEndOffset !== offset) {
           throw new Error(`end ${host.log.logEndOffset}, expected ${offset}`)
         }
         model.durableEnd = Math.min(model.durableEnd, offset)
         model.syncedEnd = Math.min(model.syncedEnd, offset)
-        if (host.log.refusal === undefined) model.cutTo(host.log.logEndOffset)
+        if (host.log.rejection === undefined) model.cutTo(host.log.logEndOffset)
         // The next leader may first bring what is older than that which was cut.
         term = one.older ? host.log.lastTerm + 1 : newestTerm + 1
         newestTerm = Math.max(newestTerm, term)
@@ -334,7 +334,7 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       case 'fill': {
         disk.capacity = disk.usedBytes + 200
         host.log.flush(host)
-        await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.refusal !== undefined)
+        await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.rejection !== undefined)
         syncModel()
         disk.capacity = Infinity
         break
@@ -343,7 +343,7 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
     for (const batch of model.batches) {
       if (
         batch.next > host.log.logStartOffset && host.log.termAt(batch.base as Offset) !== batch.term &&
-        host.log.refusal === undefined && batch.next <= host.log.logEndOffset
+        host.log.rejection === undefined && batch.next <= host.log.logEndOffset
       ) {
         throw new Error(
           `term of ${batch.base}: ${host.log.termAt(batch.base as Offset)}, expected ${batch.term as Term}`
@@ -354,11 +354,11 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
   disk.fault = undefined
   host.drain()
   syncModel()
-  if (host.log.refusal !== undefined) await settleRefusal()
+  if (host.log.rejection !== undefined) await settleRejection()
   host.log.flush(host)
-  await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.refusal !== undefined)
+  await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.rejection !== undefined)
   syncModel()
-  if (host.log.refusal !== undefined) await settleRefusal()
+  if (host.log.rejection !== undefined) await settleRejection()
   await compareAll()
 }
 

@@ -320,7 +320,7 @@ t.test('a segment that was closed, cut, written on and closed again is read by i
     await put(Array.from({ length: 20 }, () => 500))
     t.strictSame(await read(), all())
     host.log.truncate(2 as Offset, host)
-    await host.settle(() => host.log.refusal === undefined)
+    await host.settle(() => host.log.rejection === undefined)
     t.equal(host.log.segmentCount, 1, 'the first segment takes writes again')
     if (reopened) {
       await host.log.close()
@@ -377,7 +377,7 @@ t.test('by time after a cut: what is gone is not found', async t => {
   }
   for (const [end, offset, timestamp] of [[3, 1, 70], [1, 0, 5]] as const) {
     host.log.truncate(end as Offset, host)
-    await host.settle(() => host.log.refusal === undefined)
+    await host.settle(() => host.log.rejection === undefined)
     t.match(await findTimestamp(disk, host.log.timestampPlan(Infinity, host.log.logEndOffset)), { offset, timestamp })
     t.equal(await findTimestamp(disk, host.log.timestampPlan(80, host.log.logEndOffset)), undefined)
   }

@@ -1,6 +1,6 @@
 /** What opening a log makes of files that a crash, a bad disk or a full one left behind. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
@@ -17,7 +17,7 @@ const path = `${directory}/00000000000000000000.log`
 async function killedLog (
   config: Partial<LogConfig> = {}
 ): Promise<{ disk: FaultyDisk, bytes: Uint8Array, ends: number[] }> {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   const ends: number[] = []
   for (const count of [2, 3, 1]) {
@@ -74,7 +74,7 @@ t.test('a flipped byte in the last batch is a torn tail; one before a sound batc
 })
 
 t.test('below the checkpoint anything wrong is damage', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(2) })
+  const disk = new FaultyDisk({ random: seededRandom(2) })
   const host = await LogHost.open({ directory, disk, bootId: 'a' })
   host.append(batchOf(2, 30))
   await host.flush()
@@ -90,7 +90,7 @@ t.test('below the checkpoint anything wrong is damage', async t => {
 })
 
 t.test('a file shorter than the checkpoint, or gone, is damage', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(3) })
+  const disk = new FaultyDisk({ random: seededRandom(3) })
   const host = await LogHost.open({ directory, disk, bootId: 'a' })
   host.append(batchOf(2, 30))
   await host.flush()
@@ -103,7 +103,7 @@ t.test('a file shorter than the checkpoint, or gone, is damage', async t => {
 })
 
 t.test('after a loss of power a gap inside one group is torn, under flush always', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(4) })
+  const disk = new FaultyDisk({ random: seededRandom(4) })
   const host = await LogHost.open({ directory, disk, bootId: 'a' })
   host.append(batchOf(1, 30))
   host.append(batchOf(1, 31))
@@ -111,7 +111,7 @@ t.test('after a loss of power a gap inside one group is torn, under flush always
   const bytes = disk.kill().peek(path)
   bytes.fill(0, 20, 60)
   for (const [boot, state] of [['a', 'damaged'], ['b', 'ready']] as const) {
-    const other = new FaultyDisk({ chance: seededChance(4) })
+    const other = new FaultyDisk({ random: seededRandom(4) })
     const empty = await LogHost.open({ directory, disk: other, bootId: 'a' })
     const found = other.kill()
     t.equal(empty.log.logEndOffset, 0)
@@ -160,7 +160,7 @@ t.test('records of a closed segment are found by time, whatever a kill left of i
     { name: 'no index, and no room for a new one', count: 50, full: true }
   ]
   for (const { name, count, closedAt, full = false } of cases) {
-    const disk = new FaultyDisk({ chance: seededChance(1) })
+    const disk = new FaultyDisk({ random: seededRandom(1) })
     const config = { segmentBytesMax: count * batchOf(1, 10).length, indexIntervalBytes: 64, retentionMs: 1e9 }
     const open = async (from: FaultyDisk): Promise<LogHost> =>
       await LogHost.open({ directory, disk: from, config, bootId: 'a' })
@@ -204,7 +204,7 @@ t.test('records of a closed segment are found by time, whatever a kill left of i
 })
 
 t.test('producer states are replayed from the newest snapshot on', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(5) })
+  const disk = new FaultyDisk({ random: seededRandom(5) })
   const host = await LogHost.open({ directory, disk, bootId: 'a' })
   host.append(batchOf(2, 10))
   await host.flush()

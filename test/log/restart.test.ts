@@ -1,6 +1,6 @@
 /** A log that begins anew at another offset, as a follower's does that is too far behind: with work under way, and with a disk that fails or dies at any moment. */
 import t, { type Test } from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import type { FlushMode, LogConfig } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
@@ -41,7 +41,7 @@ async function open (disk: FaultyDisk, bootId: string, config: Partial<LogConfig
 
 /** A log of 15 batches in several segments, a snapshot in it, and its start moved. */
 async function filled (seed: number, config: Partial<LogConfig> = {}): Promise<Opened> {
-  const opened = await open(new FaultyDisk({ chance: seededChance(seed) }), 'a', config)
+  const opened = await open(new FaultyDisk({ random: seededRandom(seed) }), 'a', config)
   const { host } = opened
   for (let i = 0; i < 15; i++) host.append(batchOf(1, 100), i < 10 ? 1 : 2)
   await host.flush()
@@ -67,7 +67,7 @@ async function compareNew ({ host, snapshots, replayed }: Opened, test: Test): P
     [{ term: 7, endOffset: 100 }, { term: 7, endOffset: 100 }]
   )
   test.equal(log.epochEndOffset(6 as Term), undefined)
-  test.same([log.snapshotOffset, log.pendingBytes, log.refusal], [100, 0, undefined])
+  test.same([log.snapshotOffset, log.unflushedBytes, log.rejection], [100, 0, undefined])
   test.same([snapshots, replayed], [[states], []])
 }
 
@@ -107,7 +107,7 @@ async function useNew ({ host, disk }: Opened, test: Test, config: Partial<LogCo
 t.test('a log begins anew', async t => {
   const { host, disk } = await filled(1)
   host.log.restart(restart, host)
-  t.equal(host.log.refusal, 'truncating')
+  t.equal(host.log.rejection, 'truncating')
   t.throws(() => host.append(batchOf(1, 1)), /refuses/)
   await host.waitFor('truncated')
   await compareNew({ host, disk, snapshots: [states], replayed: [] }, t)
@@ -173,7 +173,7 @@ t.test('a log that is to begin anew without room for that stays what it was, and
   disk.capacity = disk.usedBytes + 50_000
   host.log.restart(large, host)
   await host.waitFor('cut')
-  t.equal(host.log.refusal, 'full')
+  t.equal(host.log.rejection, 'full')
   t.same([host.log.logStartOffset, host.log.logEndOffset, host.log.lastTerm], [3, 15, 2])
   t.same((await disk.list(directory)).filter(name => name.startsWith('restart')), [])
   await host.waitFor('none') // the file is good for more

@@ -6,7 +6,7 @@ import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log } from '../../src/log/log.ts'
 import { type Expired, isDue } from '../../src/log/retention.ts'
 import { Segment } from '../../src/log/segment.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { Codec, compress } from '../../src/record/compression.ts'
 import { lastOffsetDeltaOf, setMaxTimestamp } from '../../src/record/record-batch.ts'
 import { type BatchInput, encodeRecords, frameBatch } from '../../src/record/records.ts'
@@ -27,7 +27,7 @@ function batch (input: BatchInput, codec: Codec, maxTimestamp: number): Uint8Arr
 /** A log of one closed segment with the batch in it, and what retention leaves of it so many days after that was written. */
 async function keptAfter (t: Test, stored: Uint8Array, days: readonly number[], reopened: boolean): Promise<boolean[]> {
   const clock = { now: written }
-  const disk = new FaultyDisk({ chance: seededChance(1), wallMs: () => clock.now })
+  const disk = new FaultyDisk({ random: seededRandom(1), wallMs: () => clock.now })
   const expired: Expired[] = []
   const open = async (): Promise<LogHost> => {
     const opened = await Log.open({
@@ -108,7 +108,7 @@ for (const [name, input, maxTimestamp, kept] of cases) {
 
 t.test('a segment that is written every day ends by its age, however often the log is opened', async t => {
   const clock = { now: written }
-  const disk = new FaultyDisk({ chance: seededChance(1), wallMs: () => clock.now })
+  const disk = new FaultyDisk({ random: seededRandom(1), wallMs: () => clock.now })
   const starts: number[] = []
   for (let days = 0; days < 17; days++, clock.now += day) {
     const opened = await Log.open({

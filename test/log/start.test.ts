@@ -1,6 +1,6 @@
 /** Where a log starts for its readers, and where its files begin: what stands between is for other replicas, and for its owner's state. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { findTimestamp } from '../../src/log/timestamp-search.ts'
@@ -36,7 +36,7 @@ async function replayed (disk: FaultyDisk): Promise<{ readonly host: LogHost, re
 }
 
 t.test('a start in the middle of a batch: readers begin there, replicas where the file begins', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await filled(disk)
   host.log.deleteBefore(10 as Offset, host)
   await host.waitFor('start-moved')
@@ -64,7 +64,7 @@ t.test('a start in the middle of a batch: readers begin there, replicas where th
 t.test('retention finds nothing where all that was written is deleted, and what follows waits for its file', async t => {
   const host = await LogHost.open({
     directory,
-    disk: new FaultyDisk({ chance: seededChance(7) }),
+    disk: new FaultyDisk({ random: seededRandom(7) }),
     config: { ...config, retentionMs: 1000 }
   })
   const { log } = host
@@ -82,7 +82,7 @@ t.test('retention finds nothing where all that was written is deleted, and what 
 })
 
 t.test('files that the owner keeps below the start are there for it and for replicas, and for no reader', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(6) })
+  const disk = new FaultyDisk({ random: seededRandom(6) })
   let keptFrom = 0
   const open = async (): Promise<LogHost> => await LogHost.open({ directory, disk, config, keptFrom: () => keptFrom })
   let host = await open()
@@ -114,7 +114,7 @@ t.test('files that the owner keeps below the start are there for it and for repl
 })
 
 t.test('the owner is shown what stands below the start too: a batch there may say who is in the group', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(2) })
+  const disk = new FaultyDisk({ random: seededRandom(2) })
   const host = await filled(disk)
   host.log.deleteBefore(11 as Offset, host)
   await host.waitFor('start-moved')
@@ -125,20 +125,20 @@ t.test('the owner is shown what stands below the start too: a batch there may sa
 })
 
 t.test('files below the start that an earlier run did not get to remove are no part of the log, and go', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(3) })
+  const disk = new FaultyDisk({ random: seededRandom(3) })
   const host = await filled(disk)
   disk.fault = (operation, path) => operation === 'remove' && path.endsWith('.log') ? 'EIO' : undefined
   host.log.deleteBefore(14 as Offset, host)
   await host.waitFor('start-moved')
-  await host.settle(() => host.log.needsUpkeep)
+  await host.settle(() => host.log.needsMaintenance)
   disk.fault = undefined
   const after = disk.kill()
   const { host: again } = await replayed(after)
   t.same([again.log.logStartOffset, again.log.firstOffset], [14, 12])
-  t.ok(again.log.needsUpkeep)
+  t.ok(again.log.needsMaintenance)
   again.log.maintain(1000, again)
   await again.waitFor('none')
-  t.notOk(again.log.needsUpkeep)
+  t.notOk(again.log.needsMaintenance)
   t.notOk(
     (await after.list(directory)).some(name =>
       name.startsWith('00000000000000000000') || name.startsWith('00000000000000000006')
@@ -147,10 +147,10 @@ t.test('files below the start that an earlier run did not get to remove are no p
 })
 
 t.test('what is below the start was committed, also when the checkpoint is lost that said so', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(5) })
+  const disk = new FaultyDisk({ random: seededRandom(5) })
   const host = await filled(disk)
   host.log.deleteBefore(9 as Offset, host)
-  await host.settle(() => host.log.firstOffset === 6 && !host.log.needsUpkeep && host.events.at(-1) === 'none')
+  await host.settle(() => host.log.firstOffset === 6 && !host.log.needsMaintenance && host.events.at(-1) === 'none')
   const after = disk.kill()
   await after.remove(`${directory}/checkpoint`)
   const { host: again } = await replayed(after)
@@ -158,7 +158,7 @@ t.test('what is below the start was committed, also when the checkpoint is lost 
 })
 
 t.test('a snapshot of what may be cut is not counted on, and never takes the place of one that may be', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(6) })
+  const disk = new FaultyDisk({ random: seededRandom(6) })
   const snapshots = async (): Promise<number[]> =>
     (await disk.list(directory)).filter(name => name.endsWith('.snapshot')).map(name => Number(name.slice(0, 20)))
   const states = Uint8Array.of(1)
@@ -183,12 +183,12 @@ t.test('a snapshot of what may be cut is not counted on, and never takes the pla
 })
 
 t.test('a start that could not be saved is asked for until it is', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(4) })
+  const disk = new FaultyDisk({ random: seededRandom(4) })
   const host = await filled(disk)
   disk.fault = (_operation, path) => path.endsWith('checkpoint') ? 'EIO' : undefined
   host.log.deleteBefore(9 as Offset, host)
   await host.waitFor('none')
-  t.same([host.log.logStartOffset, host.log.needsUpkeep], [0, true])
+  t.same([host.log.logStartOffset, host.log.needsMaintenance], [0, true])
   disk.fault = undefined
   host.log.maintain(1000, host)
   await host.waitFor('start-moved')

@@ -1,7 +1,7 @@
 /** Entries that a group cannot do without are on disk before they count as written, whatever `flush` says. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { FlushMode } from '../../src/log/log.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
@@ -12,7 +12,7 @@ async function opened (
   flush: FlushMode,
   seed = 1
 ): Promise<{ host: LogHost, disk: FaultyDisk, append: (count: number) => void }> {
-  const disk = new FaultyDisk({ chance: seededChance(seed) })
+  const disk = new FaultyDisk({ random: seededRandom(seed) })
   const host = await LogHost.open({ directory, disk, config: { flush, segmentBytesMax: 1500 }, bootId: 'a' })
   const append = (count: number): void => {
     for (let i = 0; i < count; i++) host.append(batchOf(1, 200))
@@ -68,7 +68,7 @@ t.test('a disk that fails the sync: `os` goes on, `interval` cuts', async t => {
     await host.settle(() => host.events.some(one => one !== 'none'))
     t.equal(host.events.find(one => one !== 'none'), event)
     t.equal(host.log.logEndOffset, end)
-    await host.settle(() => host.log.refusal === undefined)
+    await host.settle(() => host.log.rejection === undefined)
     append(2)
     host.log.syncAppended()
     await host.flush()
@@ -80,7 +80,7 @@ t.test('`always` that becomes `os` while the entry waits behind a write', async 
   const held: Array<() => void> = []
   let holds = false
   const disk = new FaultyDisk({
-    chance: seededChance(1),
+    random: seededRandom(1),
     schedule: (delayMs, work) => {
       if (delayMs > 0) held.push(work)
       else queueMicrotask(work)

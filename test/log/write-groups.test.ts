@@ -1,6 +1,6 @@
 /** What one write of a log takes: recovery relies on how far apart its batches may begin. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { Appender, groupBytesMax } from '../../src/log/appender.ts'
@@ -35,9 +35,9 @@ for (
     let at = 0
     let next = 0
     let groups = 0
-    while (appender.hasPending) {
+    while (appender.hasUnwritten) {
       groups++
-      t.equal(appender.pendingPosition, at)
+      t.equal(appender.unwrittenPosition, at)
       const bytes = Buffer.concat(appender.takeGroup())
       t.equal(appender.groupEndPosition, at + bytes.length)
       let from = 0
@@ -64,7 +64,7 @@ for (let seed = 1; seed <= 8; seed++) {
     const schedule = (delayMs: number, work: () => void): void => {
       if (delayMs === 0) queueMicrotask(work)
     }
-    const disk = new FaultyDisk({ chance: seededChance(seed), schedule })
+    const disk = new FaultyDisk({ random: seededRandom(seed), schedule })
     const pool = new BlockPool(64 << 20)
     const host = await LogHost.open({ directory, disk, pool, bootId: 'a' })
     host.append(batchOf(1, 50))

@@ -2,7 +2,7 @@ import net from 'node:net'
 import { once } from 'node:events'
 import tls from 'node:tls'
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { Connection, type ConnectionOwner } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
@@ -13,16 +13,16 @@ import { until } from '../until.ts'
 class Owner implements ConnectionOwner {
   readonly frames: Buffer[] = []
   readonly dirty = new Set<Connection>()
-  refusals = 0
+  rejections = 0
   closed: string | undefined | null = null
   onFrame: (connection: Connection) => void = () => {}
   onClosed: () => void = () => {}
-  onRefused: (connection: Connection) => void = () => {}
+  onRejected: (connection: Connection) => void = () => {}
 
   handleFrame (connection: Connection, bytes: Uint8Array, start: number, end: number): boolean {
-    if (this.refusals > 0) {
-      this.refusals--
-      setImmediate(() => this.onRefused(connection))
+    if (this.rejections > 0) {
+      this.rejections--
+      setImmediate(() => this.onRejected(connection))
       return false
     }
     this.frames.push(Buffer.from(bytes.subarray(start, end)))
@@ -94,14 +94,14 @@ async function framesOf (owner: Owner, count: number): Promise<void> {
 
 t.test('frames of all sizes, cut anywhere, arrive whole and in order', async t => {
   const { owner, pool, client, close } = await setUp()
-  const chance = seededChance(7)
+  const random = seededRandom(7)
   const sizes = [0, 1, 3, 100, 65531, 65532, 65536, 70_000, 1_200_000, 5, 3_000_000, 17, 200_000, 0, 9]
   const frames = sizes.map((size, i) => frame(size, i + 1))
   const stream = Buffer.concat(frames)
   for (let at = 0; at < stream.length;) {
-    const size = 1 + Math.floor(chance.next() * (chance.next() < 0.3 ? 7 : 150_000))
+    const size = 1 + Math.floor(random.next() * (random.next() < 0.3 ? 7 : 150_000))
     if (!client.write(stream.subarray(at, at + size))) await once(client, 'drain')
-    else if (chance.next() < 0.3) await new Promise(resolve => setImmediate(resolve))
+    else if (random.next() < 0.3) await new Promise(resolve => setImmediate(resolve))
     at += size
   }
   await framesOf(owner, frames.length)
@@ -113,12 +113,12 @@ t.test('frames of all sizes, cut anywhere, arrive whole and in order', async t =
 
 t.test('a frame that is not admitted is offered again, and nothing is lost behind it', async t => {
   const { owner, client, close } = await setUp({ sharedBytes: 1000 })
-  owner.refusals = 5
-  owner.onRefused = connection => connection.resume()
+  owner.rejections = 5
+  owner.onRejected = connection => connection.resume()
   const frames = [frame(10, 1), frame(3000, 2), frame(20, 3), frame(100, 4), frame(40_000, 5)]
   client.write(Buffer.concat(frames))
   await framesOf(owner, frames.length)
-  t.equal(owner.refusals, 0)
+  t.equal(owner.rejections, 0)
   t.ok(owner.frames.every((bytes, i) => bytes.equals(frames[i]!.subarray(4))))
   close()
 })
@@ -168,8 +168,8 @@ t.test('a connection for whose request there is not even room to wait is closed'
   t.ok(pool.wait({ memoryFree: () => {} }, 1, 65536), 'others wait already')
   client.on('error', () => {})
   // Refused first: what stands in line for memory then is a frame that is offered again.
-  owner.refusals = 1
-  owner.onRefused = connection => connection.resume()
+  owner.rejections = 1
+  owner.onRejected = connection => connection.resume()
   const closed = new Promise<void>(resolve => {
     owner.onClosed = resolve
   })
@@ -184,15 +184,15 @@ t.test('a connection for whose request there is not even room to wait is closed'
 
 t.test('frames that are not admitted one after the other stay where they are', async t => {
   const { owner, pool, client, connections, close } = await setUp()
-  owner.refusals = 1
+  owner.rejections = 1
   const lent = new Set<number>()
-  owner.onRefused = connection => {
+  owner.onRejected = connection => {
     lent.add(pool.lentBytes)
     connection.resume()
   }
   // Each frame that is taken makes the next one wait.
   owner.onFrame = () => {
-    owner.refusals = 1
+    owner.rejections = 1
   }
   client.write(Buffer.concat(Array.from({ length: 50 }, (_, i) => frame(20, i))))
   await framesOf(owner, 50)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { FrameCutter } from '../../src/net/frame-cutter.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { openingBytesMax } from '../../src/net/peers/frames.ts'
@@ -15,7 +15,7 @@ class Reader {
   resumed = 0
   wanted = Infinity
   /** So many offers are answered with `later`. */
-  refusals = 0
+  rejections = 0
   waits = false
   /** Bytes read so far. */
   taken = 0
@@ -38,14 +38,14 @@ class Reader {
       claimBytesMax,
       owner: {
         frame: (bytes, start, end) => {
-          if (this.refusals > 0) {
-            this.refusals--
+          if (this.rejections > 0) {
+            this.rejections--
             return 'later'
           }
           this.frames.push(Buffer.from(bytes.subarray(start, end)))
           return this.frames.length < this.wanted ? 'taken' : 'enough'
         },
-        misfit: size => {
+        invalidLength: size => {
           this.broke = `a frame of ${size} bytes`
         },
         starved: () => {
@@ -84,7 +84,7 @@ function frame (size: number, fill: number): Buffer {
 }
 
 t.test('frames of all sizes, cut anywhere, come whole and in order', async t => {
-  const chance = seededChance(2)
+  const random = seededRandom(2)
   const sizes = [8, 9, 995, 996, 997, 1000, 1003, 4000, 8, 300_000, 50, 2_000_000, 8, 8, 8, 262_140, 262_141, 12]
   const frames = sizes.map((size, i) => frame(size, i + 1))
   const stream = Buffer.concat(frames)
@@ -92,7 +92,7 @@ t.test('frames of all sizes, cut anywhere, come whole and in order', async t => 
     const reader = new Reader({ poolBytes: 8 << 20 })
     for (let at = 0; at < stream.length;) {
       // The last 10,000 bytes in small pieces too, where large ones come first.
-      const size = 1 + Math.floor(chance.next() * (at > stream.length - 10_000 ? 7 : piece))
+      const size = 1 + Math.floor(random.next() * (at > stream.length - 10_000 ? 7 : piece))
       reader.readAll(stream.subarray(at, at + size))
       at += size
     }
@@ -228,12 +228,12 @@ t.test('a frame that its owner wants later is offered again, with all behind it'
   const frames = [frame(100, 1), frame(50, 2), frame(2000, 3)]
   const stream = Buffer.concat(frames)
   const reader = new Reader()
-  reader.refusals = 3
+  reader.rejections = 3
   t.notOk(reader.readAll(stream))
   for (const left of [1, 0]) {
     t.equal(reader.cutter.offerAgain(), undefined, 'it stays where it is')
     t.ok(reader.cutter.waits)
-    t.equal(reader.refusals, left)
+    t.equal(reader.rejections, left)
   }
   t.equal(reader.frames.length, 0)
   const used = reader.cutter.offerAgain()!

@@ -161,10 +161,10 @@ export class NetworkKit {
     for (let i = 0; i < partitionActors; i++) {
       await this.system.start(partitionId + i as ActorId, async () => ({ receive: react, idle }))
     }
-    await this.system.start(networkId, async ({ self, life }) => {
+    await this.system.start(networkId, async ({ self, incarnation }) => {
       const gateway = new Gateway({
         self,
-        life,
+        incarnation,
         controller: controllerId,
         groups: groupsId,
         links: options.links ?? linksId,
@@ -219,7 +219,7 @@ export class NetworkKit {
 
   /** Ends the present life of the network actor; resolves when the next one serves. */
   async crash (): Promise<void> {
-    const lives = this.#servers.length
+    const incarnations = this.#servers.length
     this.system.tell(networkId, {
       kind: 'network-timer',
       waiter: {
@@ -228,7 +228,7 @@ export class NetworkKit {
         }
       }
     } as Message)
-    await until(() => this.#servers.length > lives && this.kafka.metadata.ready)
+    await until(() => this.#servers.length > incarnations && this.kafka.metadata.ready)
   }
 
   /** As the supervisor moves an actor away; its thread never has it again. */

@@ -39,7 +39,13 @@ function rowsOf (entries: EntryWriter, offsets: number) {
     const body = batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes)
     const record = new Uint8Array(1000)
     const [parsed] = readRecords(record.subarray(0, writeRecord(body, 5, record, 0)), 1)
-    rows.push({ id: cursor.id, due: cursor.due - now, ownId: cursor.ownId, sound: isBody(body), ...plain(parsed!) })
+    rows.push({
+      id: cursor.id,
+      due: cursor.due - now,
+      idempotencyKey: cursor.idempotencyKey,
+      sound: isBody(body),
+      ...plain(parsed!)
+    })
   }
   return { batch, rows }
 }
@@ -69,7 +75,7 @@ t.test('a batch in which all is delayed becomes a put', async t => {
   t.equal(problem, DelayProblem.none)
   t.equal(delayed.delayed, 3)
   t.equal(delayed.rest, undefined)
-  t.same(delayed.ownIds, ['order-7é'])
+  t.same(delayed.idempotencyKeys, ['order-7é'])
   const { batch, rows } = rowsOf(entries, 3)
   t.equal(validateStoredBatch(batch, 0, batch.length), BatchFault.none)
   t.equal(lastOffsetDeltaOf(batch, 0), 2)
@@ -77,7 +83,7 @@ t.test('a batch in which all is delayed becomes a put', async t => {
     {
       id: 1000,
       due: 5000,
-      ownId: '',
+      idempotencyKey: '',
       sound: true,
       offsetDelta: 5,
       key: 'a',
@@ -87,7 +93,7 @@ t.test('a batch in which all is delayed becomes a put', async t => {
     {
       id: 1001,
       due: 7_200_000,
-      ownId: 'order-7é',
+      idempotencyKey: 'order-7é',
       sound: true,
       offsetDelta: 5,
       key: null,
@@ -97,7 +103,7 @@ t.test('a batch in which all is delayed becomes a put', async t => {
     {
       id: 1002,
       due: 7,
-      ownId: '',
+      idempotencyKey: '',
       sound: true,
       offsetDelta: 5,
       key: null,
@@ -184,7 +190,7 @@ t.test('bytes that are no records are refused, wherever they end', async (t: Tes
   for (let end = 0; end < payload.length; end++) {
     t.throws(() => delayed.split(batch, payload.subarray(0, end), now, limits), RecordError, `cut at ${end}`)
   }
-  let refused = 0
+  let rejected = 0
   for (let at = 0; at < payload.length; at++) {
     for (const value of [0, 1, 0x7f, 0xff]) {
       const wrong = new Uint8Array(payload)
@@ -193,10 +199,10 @@ t.test('bytes that are no records are refused, wherever they end', async (t: Tes
         delayed.split(batch, wrong, now, limits)
       } catch (error) {
         if (!(error instanceof RecordError)) throw error
-        refused++
+        rejected++
       }
     }
   }
-  t.ok(refused > 50)
+  t.ok(rejected > 50)
   t.equal(validateBatch(batch, 0, batch.length), BatchFault.none)
 })

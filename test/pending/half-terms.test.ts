@@ -26,7 +26,7 @@ function termsOf (...headers: ReadonlyArray<readonly [name: string, value: strin
 t.test('headers name the transaction, and when its group is asked', async t => {
   t.match(termsOf(['ringmq-transaction', 'shop/a/1 é']), {
     problem: DelayProblem.none,
-    ownId: 'shop/a/1 é',
+    idempotencyKey: 'shop/a/1 é',
     dueMs: now + 30_000
   })
   t.match(termsOf(['ringmq-check-after-ms', '0'], ['ringmq-transaction', 'shop/1']), {

@@ -16,7 +16,7 @@ const job: JobColumns = {
   attempts: 0,
   crashes: 0,
   token: 0,
-  ownId: '',
+  idempotencyKey: '',
   ttrMs: 1000,
   tube: 'a'
 }
@@ -24,28 +24,28 @@ const job: JobColumns = {
 t.test('own ids are unique in their tube and end with their job; crashes are kept', t => {
   const store = new PendingStore(0, true)
   const entries = new EntryWriter(true)
-  const fold = (type: number): void => {
+  const apply = (type: number): void => {
     const batch = entries.frame(0, { type, offsets: 1, timestampMs: 1 }, 9).slice()
     stamp(batch, 0, store.end, 1)
-    store.fold(batch, 0, 0)
+    store.apply(batch, 0, 0)
   }
   for (
     const [id, columns] of [
-      [1, { ownId: 'x' }],
-      [2, { ownId: 'x', tube: 'b' }],
-      [3, { ownId: 'bx', tube: '' }],
+      [1, { idempotencyKey: 'x' }],
+      [2, { idempotencyKey: 'x', tube: 'b' }],
+      [3, { idempotencyKey: 'bx', tube: '' }],
       [4, {}]
     ] as const
   ) entries.putJob(id, { ...job, ...columns }, 0)
-  fold(ControlType.put)
+  apply(ControlType.put)
   entries.change(4, Changed.crashes | Changed.token, { crashes: 2, token: 7 })
   entries.change(1, 0, {})
-  fold(ControlType.change)
+  apply(ControlType.change)
   entries.finish(2, PendingStatus.ended, 0)
-  fold(ControlType.end)
-  const carried = { ...job, ownId: 'x', priority: 6, crashes: crashesMax, ttrMs: ttrMsMax }
-  entries.carried(1, carried, 0)
-  fold(ControlType.carried)
+  apply(ControlType.end)
+  const relocated = { ...job, idempotencyKey: 'x', priority: 6, crashes: crashesMax, ttrMs: ttrMsMax }
+  entries.relocated(1, relocated, 0)
+  apply(ControlType.relocated)
 
   const writer = new RowsWriter(store)
   while (!writer.step());
@@ -53,10 +53,10 @@ t.test('own ids are unique in their tube and end with their job; crashes are kep
   while (!reader.step());
   for (const { rows } of [store, reader.store]) {
     const { jobs } = rows
-    t.equal(jobs!.findOwn('a', 'x'), rows.find(1))
-    t.equal(jobs!.findOwn('', 'bx'), rows.find(3))
-    t.equal(jobs!.findOwn('b', 'x'), -1)
-    const expected = [carried, { ...job, crashes: 2, token: 7 }].map(({ due, state, ...rare }) => rare)
+    t.equal(jobs!.findByKey('a', 'x'), rows.find(1))
+    t.equal(jobs!.findByKey('', 'bx'), rows.find(3))
+    t.equal(jobs!.findByKey('b', 'x'), -1)
+    const expected = [relocated, { ...job, crashes: 2, token: 7 }].map(({ due, state, ...rare }) => rare)
     t.same([1, 4].map(id => rows.rare(rows.find(id))), expected)
   }
   t.end()

@@ -2,15 +2,24 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { JobColumns } from '../../src/pending/entries.ts'
 import { JobTable } from '../../src/pending/job-table.ts'
 
-const job: JobColumns = { due: 0, state: 4, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 1, tube: 'a' }
+const job: JobColumns = {
+  due: 0,
+  state: 4,
+  priority: 0,
+  attempts: 0,
+  token: 0,
+  idempotencyKey: '',
+  ttrMs: 1,
+  tube: 'a'
+}
 
 t.test('own ids are found while the table grows and shrinks', async t => {
-  const chance = seededChance(1)
-  const below = (end: number): number => Math.floor(chance.next() * end)
+  const random = seededRandom(1)
+  const below = (end: number): number => Math.floor(random.next() * end)
   const size = 8000
   const table = new JobTable()
   table.resize(size)
@@ -18,22 +27,27 @@ t.test('own ids are found while the table grows and shrinks', async t => {
   for (const share of [0.9, 0.05, 0.6, 0]) {
     for (let row = 0; row < size; row++) {
       const old = plain.get(row)
-      if (old !== undefined && chance.next() >= share) {
+      if (old !== undefined && random.next() >= share) {
         table.remove(row)
         plain.delete(row)
-        if (table.findOwn(old.tube, old.ownId) !== -1) t.fail('an id that was removed is found')
-      } else if (old === undefined && chance.next() < share) {
+        if (table.findByKey(old.tube, old.idempotencyKey) !== -1) t.fail('an id that was removed is found')
+      } else if (old === undefined && random.next() < share) {
         // Neighbours may have the same id, in different tubes.
-        const ownId = `\ufeff${row >> 1}${'ü'.repeat(below(2) * below(124))}`
-        plain.set(row, { ...job, ownId, tube: `${row % 2} ${below(3)}` })
+        const idempotencyKey = `\ufeff${row >> 1}${'ü'.repeat(below(2) * below(124))}`
+        plain.set(row, { ...job, idempotencyKey, tube: `${row % 2} ${below(3)}` })
         table.add(row, plain.get(row)!)
       }
     }
     t.same(
-      [...plain].filter(([row, { tube, ownId }]) => table.findOwn(tube, ownId) !== row || table.tube(row) !== tube),
+      [...plain].filter(([row, { tube, idempotencyKey }]) =>
+        table.findByKey(tube, idempotencyKey) !== row || table.tube(row) !== tube
+      ),
       []
     )
-    t.equal(table.ownIdsBytes, plain.values().reduce((sum, { ownId }) => sum + Buffer.byteLength(ownId), 0))
+    t.equal(
+      table.idempotencyKeysBytes,
+      plain.values().reduce((sum, { idempotencyKey }) => sum + Buffer.byteLength(idempotencyKey), 0)
+    )
   }
   t.equal(table.tubeCount, 0)
 })
@@ -41,9 +55,9 @@ t.test('own ids are found while the table grows and shrinks', async t => {
 t.test('an id that two rows have during a replay stays with the row that remains', async t => {
   const table = new JobTable()
   table.resize(2)
-  for (const row of [0, 1]) table.add(row, { ...job, ownId: 'x' })
+  for (const row of [0, 1]) table.add(row, { ...job, idempotencyKey: 'x' })
   table.remove(0)
-  t.equal(table.findOwn('a', 'x'), 1)
+  t.equal(table.findByKey('a', 'x'), 1)
 })
 
 t.test('own ids take no heap, and all memory returns', async t => {
@@ -60,12 +74,12 @@ t.test('own ids take no heap, and all memory returns', async t => {
   const table = new JobTable()
   const before = usedBytes()
   table.resize(size)
-  for (let row = 0; row < size; row++) table.add(row, { ...job, ownId: String(row).padStart(36, '0') })
+  for (let row = 0; row < size; row++) table.add(row, { ...job, idempotencyKey: String(row).padStart(36, '0') })
   t.ok(usedBytes().heap - before.heap < 10 * size)
   for (let row = 1; row < size; row++) table.remove(row)
   for (let row = 1; row < size; row++) table.add(row, { ...job, tube: `user-${row}` })
   for (let row = 1; row < size; row++) table.remove(row)
   table.resize(1)
   t.ok(usedBytes().all - before.all < 10 * size)
-  t.equal(table.findOwn('a', '0'.repeat(36)), 0)
+  t.equal(table.findByKey('a', '0'.repeat(36)), 0)
 })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { PendingStatus } from '../../src/base/domain/pending-status.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { Changed, joinedFlag, transactionFlag } from '../../src/pending/entries.ts'
 import { Outcomes } from '../../src/pending/outcomes.ts'
 import { Rows, RowState } from '../../src/pending/rows.ts'
@@ -9,7 +9,7 @@ import { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
-import { columns, folded, rowsOf, WrittenLog } from './written-log.ts'
+import { columns, applied, rowsOf, WrittenLog } from './written-log.ts'
 
 const marker = (producerId: number, isCommit: boolean): Uint8Array =>
   markerBatch({ producerId, epoch: 1, number: 1, isCommit, coordinatorTerm: 1 }, 1)
@@ -33,14 +33,14 @@ t.test('puts, changes, ends and deliveries make the same rows however they are r
     for (const id of [first, second]) entries.deliver(id)
   }, { flags: joinedFlag })
   const delivered = log.data()
-  const store = folded(log)
+  const store = applied(log)
   t.equal(store.end, log.end)
-  t.same(rowsOf(store), rowsOf(folded(log, 3)))
-  t.same(rowsOf(store), rowsOf(folded(log, 100)))
+  t.same(rowsOf(store), rowsOf(applied(log, 3)))
+  t.same(rowsOf(store), rowsOf(applied(log, 100)))
   t.equal(store.rows.count, 1)
   const row = store.rows.find(first + 1)
-  t.same([store.rows.due(row), store.rows.rare(row).attempts, store.rows.findOwn('own-20')], [99, 3, row])
-  t.equal(store.rows.findOwn('own-30'), -1)
+  t.same([store.rows.due(row), store.rows.rare(row).attempts, store.rows.findByKey('own-20')], [99, 3, row])
+  t.equal(store.rows.findByKey('own-30'), -1)
   t.same([first, first + 2, second].map(id => store.outcomes.of(id)), [
     PendingStatus.delivered,
     PendingStatus.cancelled,
@@ -56,7 +56,7 @@ t.test('bodies are found where they stand in the file', async t => {
   log.put([4, 5], { flags: joinedFlag })
   const data = log.data()
   const file = Buffer.concat(log.batches)
-  const { rows } = folded(log)
+  const { rows } = applied(log)
   const bodyOf = (id: number): number[] => {
     const { position, bytes } = rows.place(rows.find(id))
     return [...file.subarray(position, position + bytes)]
@@ -68,34 +68,34 @@ t.test('joined entries count only with a batch of the same term behind them', as
   const log = new WrittenLog()
   const id = log.put([1, 2])
   log.write(ControlType.deliver, entries => entries.deliver(id), { flags: joinedFlag })
-  const store = folded(log)
+  const store = applied(log)
   t.equal(store.rows.count, 2)
   t.equal(store.settledEnd, log.end - 1)
   t.equal(store.end, log.end)
   log.data(2)
-  t.equal(folded(log).rows.count, 2, 'its leader was deposed between the two')
+  t.equal(applied(log).rows.count, 2, 'its leader was deposed between the two')
   log.write(ControlType.deliver, entries => entries.deliver(id + 1), { flags: joinedFlag, term: 2 })
   log.data(2)
-  const after = folded(log)
+  const after = applied(log)
   t.same([after.rows.count, after.rows.find(id), after.settledEnd], [1, 0, log.end])
 })
 
 t.test('rows keep their numbers, and numbers are used again', async t => {
-  const chance = seededChance(7)
+  const random = seededRandom(7)
   const rows = new Rows()
-  const model = new Map<number, { due: number, row: number, ownId: string, segment: number }>()
+  const model = new Map<number, { due: number, row: number, idempotencyKey: string, segment: number }>()
   for (let step = 0; step < 30_000; step++) {
-    const id = 2 ** 33 + Math.floor(chance.next() * 3000)
+    const id = 2 ** 33 + Math.floor(random.next() * 3000)
     const known = model.get(id)
-    if (known !== undefined && chance.next() < (step < 15_000 ? 0.3 : 0.8)) {
+    if (known !== undefined && random.next() < (step < 15_000 ? 0.3 : 0.8)) {
       rows.remove(known.row)
       model.delete(id)
       continue
     }
-    const [due, segment, ownId] = [step, Math.floor(step / 100) * 100, step % 3 === 0 ? `own-${step}` : '']
-    const row = rows.set(id, { ...columns, due, ownId }, { segment, position: step, bytes: 10 })
+    const [due, segment, idempotencyKey] = [step, Math.floor(step / 100) * 100, step % 3 === 0 ? `own-${step}` : '']
+    const row = rows.set(id, { ...columns, due, idempotencyKey }, { segment, position: step, bytes: 10 })
     if (known !== undefined && row !== known.row) t.fail('the row has another number')
-    model.set(id, { due, row, ownId, segment })
+    model.set(id, { due, row, idempotencyKey, segment })
   }
   t.same([rows.count, rows.countIn(1)], [model.size, model.size])
   t.equal(rows.bytes, 10 * model.size)
@@ -103,13 +103,13 @@ t.test('rows keep their numbers, and numbers are used again', async t => {
   t.equal(rows.oldestSegment, Math.min(...Array.from(model.values(), ({ segment }) => segment)))
   const expected = Array.from(
     model,
-    ([id, { due, row, ownId, segment }]) => [id, row, due, segment, due, ownId === '' ? -1 : row]
+    ([id, { due, row, idempotencyKey, segment }]) => [id, row, due, segment, due, idempotencyKey === '' ? -1 : row]
   )
   t.same(
-    Array.from(model, ([id, { ownId }]) => {
+    Array.from(model, ([id, { idempotencyKey }]) => {
       const row = rows.find(id)
       const { segment, position } = rows.place(row)
-      return [rows.id(row), row, rows.due(row), segment, position, rows.findOwn(ownId)]
+      return [rows.id(row), row, rows.due(row), segment, position, rows.findByKey(idempotencyKey)]
     }),
     expected
   )
@@ -128,20 +128,20 @@ t.test('the oldest outcomes are forgotten first', async t => {
 })
 
 t.test('a file of rows, folded again from where it began, gives the same store', async t => {
-  const chance = seededChance(3)
+  const random = seededRandom(3)
   const log = new WrittenLog()
   const store = new PendingStore(100)
   let position = 0
-  let folded = 0
-  const fold = (): void => {
-    for (; folded < log.batches.length; folded++) {
-      store.fold(log.batches[folded]!, 100, position)
-      position += log.batches[folded]!.length
+  let applied = 0
+  const apply = (): void => {
+    for (; applied < log.batches.length; applied++) {
+      store.apply(log.batches[applied]!, 100, position)
+      position += log.batches[applied]!.length
     }
   }
   const step = (): void => {
-    const count = 1 + Math.floor(chance.next() * 500)
-    const id = log.put(Array.from({ length: count }, () => Math.floor(chance.next() * 1e6)))
+    const count = 1 + Math.floor(random.next() * 500)
+    const id = log.put(Array.from({ length: count }, () => Math.floor(random.next() * 1e6)))
     log.write(ControlType.end, entries => {
       for (let i = 0; i < count; i += 3) entries.finish(id + i, PendingStatus.cancelled, 0)
     })
@@ -151,10 +151,10 @@ t.test('a file of rows, folded again from where it began, gives the same store',
     )
     log.write(ControlType.deliver, entries => entries.deliver(id + 2), { flags: joinedFlag })
     log.data()
-    const producer = { id: Math.floor(chance.next() * 3), epoch: 1, baseSequence: 0 }
-    if (chance.next() < 0.3) log.append(marker(producer.id, chance.next() < 0.5), 1)
+    const producer = { id: Math.floor(random.next() * 3), epoch: 1, baseSequence: 0 }
+    if (random.next() < 0.3) log.append(marker(producer.id, random.next() < 0.5), 1)
     else log.put([1, 2, 3], { flags: transactionFlag, producer })
-    fold()
+    apply()
   }
   for (let i = 0; i < 90; i++) step()
   const writer = new RowsWriter(store)
@@ -171,7 +171,7 @@ t.test('a file of rows, folded again from where it began, gives the same store',
     t.same([read.end, read.rows.countIn(RowState.open)], [from, 0])
     let at = 0
     for (const batch of log.batches) {
-      read.fold(batch, 100, at)
+      read.apply(batch, 100, at)
       at += batch.length
     }
     t.equal(JSON.stringify(rowsOf(read)), JSON.stringify(rowsOf(store)))
@@ -186,13 +186,13 @@ t.test('rows of a transaction are there from its commit on, and never after its 
   const first = put(7, 1)
   const aborted = put(8, 20)
   const second = put(7, 3)
-  const open = folded(log)
+  const open = applied(log)
   t.same([open.rows.countIn(RowState.waiting), open.rows.countIn(RowState.open), open.settledEnd], [0, 3, first])
-  t.not(open.rows.findOwn('own-20'), -1, 'nobody else gets its own id')
+  t.not(open.rows.findByKey('own-20'), -1, 'nobody else gets its own id')
   log.append(marker(8, false), 1)
-  t.same([folded(log).rows.count, folded(log).rows.findOwn('own-20'), folded(log).settledEnd], [2, -1, first])
+  t.same([applied(log).rows.count, applied(log).rows.findByKey('own-20'), applied(log).settledEnd], [2, -1, first])
   log.append(marker(7, true), 1)
-  const { rows, settledEnd } = folded(log)
+  const { rows, settledEnd } = applied(log)
   t.same([rows.due(rows.find(first)), rows.due(rows.find(second)), rows.find(aborted), settledEnd], [1, 3, -1, log.end])
   t.equal(rows.countIn(RowState.waiting), 2)
 })
@@ -204,7 +204,7 @@ t.test('a transaction begins with the entries before its first batch', async t =
     buildBatch({ attributes: 0x10, producerId: 7, producerEpoch: 1, baseSequence: 0, records: [{ value: 'x' }] }),
     1
   )
-  t.equal(folded(log).settledEnd, from)
+  t.equal(applied(log).settledEnd, from)
 })
 
 t.test('entries that fail half-way count as not taken in', async t => {
@@ -213,7 +213,7 @@ t.test('entries that fail half-way count as not taken in', async t => {
   const from = log.write(ControlType.deliver, entries => {
     entries.deliver(id)
   }, { flags: joinedFlag })
-  const store = folded(log)
+  const store = applied(log)
   store.watcher = {
     set: () => {},
     ended: () => {
@@ -221,7 +221,7 @@ t.test('entries that fail half-way count as not taken in', async t => {
     }
   }
   log.data()
-  t.throws(() => store.fold(log.batches.at(-1)!, 100, 0), /a defect/)
+  t.throws(() => store.apply(log.batches.at(-1)!, 100, 0), /a defect/)
   t.equal(store.settledEnd, from)
 })
 
@@ -232,7 +232,7 @@ t.test('how a message ended is known also where the log begins behind its put', 
   const data = log.data()
   log.write(ControlType.end, entries => entries.finish(first + 1, PendingStatus.rolledBack, 0))
   log.batches.shift()
-  const { rows, outcomes } = folded(log)
+  const { rows, outcomes } = applied(log)
   t.same(
     [rows.count, outcomes.of(first), outcomes.offsetOf(first), outcomes.of(first + 1)],
     [0, PendingStatus.delivered, data, PendingStatus.rolledBack]

@@ -6,7 +6,7 @@ import type { HiddenFrame } from '../../src/record/hidden-batch.ts'
 import { lastOffsetDeltaOf, stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 
-export const columns = { due: 5, state: 1, priority: 0, attempts: 0, token: 0, ownId: '' }
+export const columns = { due: 5, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
 
 interface WriteOptions {
   readonly flags?: number
@@ -42,15 +42,15 @@ export class WrittenLog {
     )
   }
 
-  put (dues: readonly number[], options?: WriteOptions): number {
+  put (dueTimes: readonly number[], options?: WriteOptions): number {
     return this.write(ControlType.put, entries => {
-      for (const [index, due] of dues.entries()) {
+      for (const [index, due] of dueTimes.entries()) {
         entries.reserve(3)
         entries.bytes.fill(index, entries.end, entries.end + 3)
         entries.end += 3
-        entries.put(index, { ...columns, due, ownId: due % 10 === 0 ? `own-${due}` : '' }, 3)
+        entries.put(index, { ...columns, due, idempotencyKey: due % 10 === 0 ? `own-${due}` : '' }, 3)
       }
-    }, { offsets: dues.length, ...options })
+    }, { offsets: dueTimes.length, ...options })
   }
 
   data (term = 1): number {
@@ -59,12 +59,12 @@ export class WrittenLog {
 }
 
 /** @param pieces  ends of what is folded at a time */
-export function folded (log: WrittenLog, pieces = 1): PendingStore {
+export function applied (log: WrittenLog, pieces = 1): PendingStore {
   const store = new PendingStore(100)
   let position = 0
   for (let i = 0; i < log.batches.length; i += pieces) {
     const bytes = Buffer.concat(log.batches.slice(i, i + pieces))
-    store.fold(bytes, 100, position)
+    store.apply(bytes, 100, position)
     position += bytes.length
   }
   return store

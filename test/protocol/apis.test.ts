@@ -126,14 +126,14 @@ t.test('types follow from definitions', t => {
   t.equal(sample.name, 'sample')
   const read: RequestOf<typeof sample> = { name: 'a', note: null, term: 1, inner: { n: 1 }, list: [] }
   const written: RequestToWrite<typeof sample> = { name: 'a', inner: { n: 1 }, list: [{ n: 1 }] }
-  const answer: ResponseOf<typeof sample> = { errorCode: 0 }
+  const response: ResponseOf<typeof sample> = { errorCode: 0 }
   // @ts-expect-error a field without default must be given
   const incomplete: RequestToWrite<typeof sample> = { name: 'a', list: [] }
   // @ts-expect-error null is not for every field
   const nulled: ResponseOf<typeof sample> = { errorCode: null }
   // @ts-expect-error a reader gives every field
   const partial: RequestOf<typeof sample> = { name: 'a', inner: { n: 1 }, list: [] }
-  t.ok([read, written, answer, incomplete, nulled, partial])
+  t.ok([read, written, response, incomplete, nulled, partial])
   t.equal(zeroUuid.length, 32)
   t.end()
 })

@@ -1,6 +1,6 @@
 /** Input from outside: mutated frames end in an answerable request or a ProtocolError, and never cost more memory than they are long. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { frameBytes, lengthBytes, readRequest, readRequestHeader, readResponse } from '../../src/protocol/frame.ts'
 import { ProtocolError } from '../../src/protocol/protocol-error.ts'
 import { Reader } from '../../src/protocol/reader.ts'
@@ -19,11 +19,11 @@ function weigh (value: unknown): number {
 }
 
 t.test('100,000 mutations', t => {
-  const chance = seededChance(seed)
-  const below = (end: number): number => Math.floor(chance.next() * end)
+  const random = seededRandom(seed)
+  const below = (end: number): number => Math.floor(random.next() * end)
   const interesting = [0, 1, 0x7f, 0x80, 0xff, 0xfe, 0x40]
   let read = 0
-  let refused = 0
+  let rejected = 0
   let unknown = 0
   for (let run = 0; run < 100_000; run++) {
     const isRequest = run % 2 === 0
@@ -69,11 +69,11 @@ t.test('100,000 mutations', t => {
         t.fail(`seed=${seed} run=${run}: ${frame.toString('hex')}`, { error })
         break
       }
-      refused++
+      rejected++
     }
   }
-  t.comment(`${read} read, ${refused} refused, ${unknown} of unknown APIs or versions`)
-  t.ok(read > 1000 && refused > 1000 && unknown > 100)
+  t.comment(`${read} read, ${rejected} refused, ${unknown} of unknown APIs or versions`)
+  t.ok(read > 1000 && rejected > 1000 && unknown > 100)
   t.end()
 })
 

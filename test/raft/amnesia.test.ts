@@ -73,7 +73,7 @@ function moveThatIsForgotten (arrives: (message: RaftMessage) => boolean): Group
   leader.crash()
   group.bag = []
   leader.restart({ amnesia: 'maybe', lost: joint!.base as Offset })
-  leader.raft.meant = after
+  leader.raft.intendedMembers = after
   return group
 }
 
@@ -105,6 +105,6 @@ t.test('who may have forgotten something asks also those whom the controller mea
   group.at(3).restart()
   group.bag = []
   // 2 is to take the place of 1, and calls out to 3 alone.
-  for (const member of [1, 2, 3]) group.at(member).raft.meant = ids(2, 3)
+  for (const member of [1, 2, 3]) group.at(member).raft.intendedMembers = ids(2, 3)
   t.ok(ticksToLeader(group, 300) < 300)
 })

@@ -2,7 +2,7 @@
 import type { Budget } from './model.ts'
 import type { Change } from './variants.ts'
 
-export interface Bug {
+export interface Mutant {
   readonly changes: readonly Change[]
   /** Of scenarios.ts. */
   readonly scenario: string
@@ -16,7 +16,7 @@ export interface Bug {
 
 const change = (file: string, find: string, replace: string): readonly Change[] => [{ file, find, replace }]
 
-export const bugs: Readonly<Record<string, Bug>> = {
+export const mutants: Readonly<Record<string, Mutant>> = {
   'an older term is committed by counting': {
     changes: change('quorum.ts', 'if (end <= termStart && !single) return current', ''),
     scenario: 'figure 8',
@@ -49,7 +49,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
         'const endOffset = Math.min(this.#verified, log.durableEnd) as Offset\n    this.#acknowledged',
         'const endOffset = this.#verified\n    this.#acknowledged'
       ),
-      ...change('follower.ts', 'const pending = log.durableEnd < this.#verified', 'const pending = false')
+      ...change('follower.ts', 'const awaitsDisk = log.durableEnd < this.#verified', 'const awaitsDisk = false')
     ],
     scenario: 'two writers',
     budget: { propose: 1, crash: 1 },
@@ -68,7 +68,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'two votes in one term': {
     changes: change(
       'raft.ts',
-      'const free = this.vote === message.from || (this.vote === nobody && this.leader === nobody)',
+      'const free = this.vote === message.from || (this.vote === noMember && this.leader === noMember)',
       'const free = true'
     ),
     scenario: 'two candidates',
@@ -78,8 +78,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'votes of an older term count': {
     changes: change(
       'raft.ts',
-      'if (message.term < this.term) return this.#refuseOldTerm(message)',
-      "if (message.term < this.term && message.kind !== 'voted') return this.#refuseOldTerm(message)"
+      'if (message.term < this.term) return this.#rejectOldTerm(message)',
+      "if (message.term < this.term && message.kind !== 'voted') return this.#rejectOldTerm(message)"
     ),
     scenario: 'a late vote',
     budget: {},
@@ -136,7 +136,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /log matching|safety|electability|durability/
   },
   'a candidate stays one after its log was cut': {
-    changes: change('raft.ts', "else if (this.role !== 'follower') this.becomeFollower(this.term, nobody)", ''),
+    changes: change('raft.ts', "else if (this.role !== 'follower') this.becomeFollower(this.term, noMember)", ''),
     scenario: 'a candidate with a failing disk',
     budget: { campaign: 1, diskFailure: 1 },
     found: /leader completeness/
@@ -271,7 +271,7 @@ export const visibleChanges: Readonly<
     transcript: 'replicate-pause'
   },
   'batches are taken while leadership is handed over': {
-    changes: change('raft.ts', 'this.#leading.transferee === nobody && this.log.writable', 'this.log.writable'),
+    changes: change('raft.ts', 'this.#leading.transferee === noMember && this.log.writable', 'this.log.writable'),
     transcript: 'transfer'
   },
   'leadership is handed over to who lacks something': {

@@ -1,6 +1,6 @@
 /** Sections 5.1, 5.2 and 5.4.1 of the Raft paper (Ongaro and Ousterhout 2014), and 9.6 and 6.2 of Ongaro's thesis: who leads. */
 import t from 'tap'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type GroupOptions, type HardState, type Member } from './kit.ts'
@@ -40,7 +40,7 @@ function probe (from: number, to: number, term: number): RaftMessage {
 }
 
 /** What it says once its disk has done its work. */
-function answers (member: Member): RaftMessage[] {
+function responses (member: Member): RaftMessage[] {
   member.work()
   return member.sent.splice(0)
 }
@@ -70,8 +70,8 @@ t.test('5.1: what an older term says is void, and its sender learns of the newer
     const member = group.at(1)
     member.fill('', { term: 2 })
     member.raft.step(message)
-    const [answer] = answers(member)
-    t.equal(answer!.term, 2)
+    const [response] = responses(member)
+    t.equal(response!.term, 2)
     t.equal(member.raft.leader, 0)
     t.equal(member.raft.vote, 0)
   }
@@ -101,8 +101,8 @@ t.test('5.1: a term is never entered twice, whatever is restarted', async t => {
 })
 
 t.test('5.2: everybody starts as follower, and waits between one and two election timeouts', async t => {
-  for (const [chance, ticks] of [[0, 10], [0.5, 15], [0.99, 19]] as const) {
-    const group = new Group([1, 2, 3], { random: () => chance })
+  for (const [random, ticks] of [[0, 10], [0.5, 15], [0.99, 19]] as const) {
+    const group = new Group([1, 2, 3], { random: () => random })
     for (let i = 0; i < ticks - 1; i++) group.tick(1)
     t.equal(group.at(1).raft.role, 'follower')
     group.tick(1)
@@ -184,14 +184,14 @@ t.test('5.2: one vote in a term, to who asks first, and again to the same', asyn
   const member = raft.port as Member
   const granted = (from: number): boolean => {
     raft.step(voteFor(from, 1, 1))
-    return (answers(member)[0] as { granted: boolean }).granted
+    return (responses(member)[0] as { granted: boolean }).granted
   }
   t.ok(granted(2))
   t.notOk(granted(3))
   t.ok(granted(2))
   member.restart()
   member.raft.step(voteFor(3, 1, 1))
-  t.match(answers(member), [{ kind: 'voted', granted: false }], 'not after a restart either')
+  t.match(responses(member), [{ kind: 'voted', granted: false }], 'not after a restart either')
 })
 
 t.test('5.2: a candidate gives way to the leader of its term', async t => {
@@ -234,7 +234,7 @@ t.test('5.4.1: the newer last term wins, then the longer log', async t => {
       member.fill(own)
       const message = voteFor(2, 1, 3, lastTerm, end)
       member.raft.step(kind === 'vote' ? message : { ...message, kind } as RaftMessage)
-      t.match(answers(member), [{ granted }], `${kind}: "${own}" against last term ${lastTerm}, end ${end}`)
+      t.match(responses(member), [{ granted }], `${kind}: "${own}" against last term ${lastTerm}, end ${end}`)
     }
   }
 })
@@ -330,14 +330,14 @@ t.test('a lease: who hears from a leader lets nobody else be elected', async t =
   for (const message of [voteFor(3, 2, 9), { ...voteFor(3, 2, 9), kind: 'pre-vote' } as RaftMessage]) {
     for (const to of [1, 2]) {
       group.at(to).raft.step({ ...message, to: id(to) })
-      t.same(answers(group.at(to)), [])
+      t.same(responses(group.at(to)), [])
       t.equal(group.at(to).raft.term, 1)
     }
   }
   for (let i = 0; i < 10; i++) group.at(2).raft.tick()
   group.at(2).sent = []
   group.at(2).raft.step(voteFor(3, 2, 9))
-  t.match(answers(group.at(2)), [{ kind: 'voted', granted: true }], 'not any more once the leader is silent')
+  t.match(responses(group.at(2)), [{ kind: 'voted', granted: true }], 'not any more once the leader is silent')
 })
 
 t.test('check-quorum: a leader without a majority steps down, one with a majority stays', async t => {
@@ -448,8 +448,8 @@ class SlowVotes {
 for (const slow of [[1, 2], [2, 3], [1, 2, 3]]) {
   t.test(`votes that take longer to be durable than an election timeout elect somebody all the same: slow are ${slow.join(', ')}`, async t => {
     for (let seed = 1; seed <= 20; seed++) {
-      const chance = seededChance(seed)
-      const group = new Group([1, 2, 3], { random: () => chance.next() })
+      const random = seededRandom(seed)
+      const group = new Group([1, 2, 3], { random: () => random.next() })
       const disks = slow.map(one => new SlowVotes(group.at(one), 60))
       const quick = [...group.members.values()].filter(({ self }) => !slow.includes(self))
       for (let tick = 0; tick < 2000 && group.leader === undefined; tick++) {

@@ -1,7 +1,7 @@
 /** Members of a Raft group on logs in memory, and a bag with the messages between them. Nothing happens by itself: tests say what is durable and what arrives. */
 import { assert } from '../../src/base/assert.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
-import { type Configuration, nobody, votersOnly } from '../../src/raft/configuration.ts'
+import { type Configuration, noMember, votersOnly } from '../../src/raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import type { LogSnapshot, RaftPort } from '../../src/raft/ports.ts'
@@ -91,7 +91,7 @@ export class Member implements RaftPort {
       port: this,
       configurations,
       term: Math.max(this.saved.term, this.log.lastTerm) as Term,
-      vote: this.log.lastTerm > this.saved.term ? nobody : this.saved.vote,
+      vote: this.log.lastTerm > this.saved.term ? noMember : this.saved.vote,
       highWatermark: single ? this.log.durableEnd : highWatermark,
       timing,
       limits,

@@ -186,7 +186,7 @@ t.test('it does not sleep while something is not committed, not durable, or not 
   for (const lost of [
     without(3),
     ({ kind }: RaftMessage) => kind !== 'entries-appended',
-    ({ kind }: RaftMessage) => kind !== 'heartbeat-answered'
+    ({ kind }: RaftMessage) => kind !== 'heartbeat-response'
   ]) {
     const group = led()
     group.at(1).propose('b')
@@ -209,7 +209,7 @@ t.test('a follower that lacks something does not sleep, whatever it is told', as
   } as const
   group.at(2).step(quiesce)
   t.notOk(group.at(2).raft.quiescent)
-  t.match(group.at(2).sent, [{ kind: 'heartbeat-answered', endOffset: 1, sentEnd: 2 }])
+  t.match(group.at(2).sent, [{ kind: 'heartbeat-response', endOffset: 1, sentEnd: 2 }])
 })
 
 t.test('the word to sleep gets lost: who stays awake wakes the leader, and all is well', async t => {

@@ -490,7 +490,7 @@ t.test('who came later, lost its log and knows nobody calls out to whom the cont
     t.equal(group.leader!.self, leads)
     t.ok([1, 2, 4].every(member => group.at(member).raft.quiescent), 'all sleep')
     group.at(4).restart({ amnesia: 'surely', lost: 0 as Offset })
-    group.at(4).raft.meant = ids(1, 2, 4)
+    group.at(4).raft.intendedMembers = ids(1, 2, 4)
     group.run(300)
     t.ok(group.leader)
     t.same(textsOf(group.at(4)), ['a'], 'it has everything again')

@@ -59,8 +59,8 @@ const byKind = {
     readRound: offset,
     quiesce: fc.boolean()
   }),
-  'heartbeat-answered': fc.record({
-    kind: fc.constant('heartbeat-answered' as const),
+  'heartbeat-response': fc.record({
+    kind: fc.constant('heartbeat-response' as const),
     ...between,
     sentEnd: offset,
     endOffset: offset,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { bugs, visibleChanges } from './bugs.ts'
+import { mutants, visibleChanges } from './bugs.ts'
 import { explore, type Outcome } from './model.ts'
 import { samples } from './recovery.ts'
 import { scenarios, smallBounds } from './scenarios.ts'
@@ -33,7 +33,7 @@ t.test('nothing goes wrong', async t => {
 })
 
 t.test('planted bugs are found', async t => {
-  for (const [name, { changes, scenario, budget, found, stuck }] of Object.entries(bugs)) {
+  for (const [name, { changes, scenario, budget, found, stuck }] of Object.entries(mutants)) {
     const machine = await loadVariant([...smallBounds, ...changes])
     const outcome = explore({
       depthMax: 100,

@@ -39,7 +39,7 @@ export interface Exploration {
   /** No leader of a later term. */
   readonly termMax?: number
   /** Also answers of terms that their receiver has durably left stay on their way: it drops them, and that is shown with this. */
-  readonly keepsOldAnswers?: boolean
+  readonly keepsOldResponses?: boolean
   /** The members change, or somebody has lost something: what is committed is not always on the disks of a majority of all. */
   readonly changing?: boolean
   /** What was committed before, and is not seen any more where it begins. */
@@ -335,10 +335,11 @@ class Explorer {
     label: () => string
   ): State | string | undefined {
     const kept =
-      (this.#exploration.keepsOldAnswers === true ? bag : bag.filter(message => !this.#isDead(message, members))).sort((
-        a,
-        b
-      ) => a - b)
+      (this.#exploration.keepsOldResponses === true ? bag : bag.filter(message => !this.#isDead(message, members)))
+        .sort((
+          a,
+          b
+        ) => a - b)
     const excess = kept.length - (this.#exploration.bagMax ?? Infinity)
     if (excess > 0) kept.splice(0, excess)
     const group = `${members.join()};${memory}`
@@ -360,17 +361,17 @@ class Explorer {
   /** An answer of a term that its receiver has durably left is void for ever. */
   #isDead (message: number, members: readonly number[]): boolean {
     const { term, kind } = this.#messages[message]!
-    if (!isAnswer.has(kind)) return false
+    if (!isResponse.has(kind)) return false
     const { member } = this.#known[members[this.#receivers[message]!]!]!
     return term < member.saved.term && term < member.raft.term
   }
 }
 
-const isAnswer: ReadonlySet<string> = new Set([
+const isResponse: ReadonlySet<string> = new Set([
   'pre-voted',
   'voted',
   'entries-appended',
-  'heartbeat-answered',
+  'heartbeat-response',
   'timeout-now'
 ])
 

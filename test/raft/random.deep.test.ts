@@ -6,7 +6,7 @@
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
-import { type Chance, seededChance } from '../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { hasQuorum } from '../../src/raft/configuration.ts'
 import { testSeeds } from '../seeds.ts'
 import { check, type Memory, nothing, see } from './invariants.ts'
@@ -33,7 +33,7 @@ interface Shape {
 }
 
 class Run {
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly group: Group
   readonly shape: Shape
   memory: Memory = nothing
@@ -42,8 +42,8 @@ class Run {
   readonly marks = new Map<Member, number>()
 
   constructor (seed: number) {
-    this.chance = seededChance(seed)
-    const likely = (probability: number): boolean => this.chance.next() < probability
+    this.random = seededRandom(seed)
+    const likely = (probability: number): boolean => this.random.next() < probability
     // One voter that has lost its memory is borne by three or more; and who may forget is never the only one that remembers.
     const amnesia = likely(0.2)
     this.shape = {
@@ -56,8 +56,8 @@ class Run {
       loss: likely(0.6) ? 0.05 : 0,
       double: likely(0.5) ? 0.1 : 0
     }
-    const count = amnesia ? 3 + Math.floor(this.chance.next() * 3) : 2 + Math.floor(this.chance.next() * 4)
-    const voters = this.shape.changing ? 1 + Math.floor(this.chance.next() * Math.min(3, count)) : count
+    const count = amnesia ? 3 + Math.floor(this.random.next() * 3) : 2 + Math.floor(this.random.next() * 4)
+    const voters = this.shape.changing ? 1 + Math.floor(this.random.next() * Math.min(3, count)) : count
     this.group = new Group(Array.from({ length: count }, (_, index) => index + 1), {
       configuration: {
         voters: Array.from({ length: voters }, (_, index) => index + 1) as MemberId[],
@@ -70,12 +70,12 @@ class Run {
         inflightMessagesMax: likely(0.5) ? 2 : 256,
         messageBytesMax: likely(0.5) ? 150 : 1_000
       },
-      random: () => this.chance.next()
+      random: () => this.random.next()
     })
   }
 
   pick<T> (from: readonly T[]): T {
-    return from[Math.floor(this.chance.next() * from.length)]!
+    return from[Math.floor(this.random.next() * from.length)]!
   }
 
   count (what: string): void {
@@ -84,33 +84,33 @@ class Run {
 
   /** One of the things that may happen. */
   step (): void {
-    const { group, shape, chance } = this
+    const { group, shape, random } = this
     const member = this.pick([...group.members.values()])
-    const roll = chance.next()
+    const roll = random.next()
     if (member.crashed) {
       if (roll < 0.2) this.restart(member)
     } else if (roll < 0.45) this.disk(member)
     else if (roll < 0.6) member.raft.tick()
     else if (roll < 0.72) {
-      if (member.propose(`${++this.proposed}`, 1 + Math.floor(chance.next() * 3)) !== undefined) this.count('proposed')
+      if (member.propose(`${++this.proposed}`, 1 + Math.floor(random.next() * 3)) !== undefined) this.count('proposed')
     } else if (roll < 0.72 + shape.crashes) {
       member.crash()
       this.count('crashes')
       for (const other of group.members.values()) {
-        if (!other.crashed && chance.next() < 0.7) other.raft.peerStatus(member.self, false)
+        if (!other.crashed && random.next() < 0.7) other.raft.peerStatus(member.self, false)
       }
     } else if (roll < 0.77 && shape.failing) {
       if (member.log.writable && member.log.durableEnd < member.log.endOffset) {
         this.marks.delete(member)
         this.count('failed disks')
       }
-      if (member.log.writable && chance.next() < (shape.full ? 0.9 : 0.1)) member.fillDisk()
+      if (member.log.writable && random.next() < (shape.full ? 0.9 : 0.1)) member.fillDisk()
       else if (member.log.writable) member.failDisk()
-      else if (!shape.full || chance.next() < 0.2) member.ready()
+      else if (!shape.full || random.next() < 0.2) member.ready()
     } else if (roll < 0.84 && shape.changing) this.change(member)
     else if (roll < 0.87 && shape.retaining) this.retain(member)
     else if (roll < 0.9) member.raft.leading?.transfer(this.pick([...group.members.keys()]))
-    else if (roll < 0.92) member.raft.peerStatus(this.pick([...group.members.keys()]), chance.next() < 0.5)
+    else if (roll < 0.92) member.raft.peerStatus(this.pick([...group.members.keys()]), random.next() < 0.5)
     else if (roll < 0.95) member.raft.leading?.readIndex()
     group.collect()
     for (let i = 0; i < 6; i++) this.message()
@@ -119,7 +119,7 @@ class Run {
   disk (member: Member): void {
     const { log } = member
     const rest = log.batches.filter(batch => batch.end > log.durableEnd)
-    switch (Math.floor(this.chance.next() * 6)) {
+    switch (Math.floor(this.random.next() * 6)) {
       case 0:
         member.persisted()
         break
@@ -139,11 +139,11 @@ class Run {
   }
 
   message (): void {
-    const { group, shape, chance } = this
+    const { group, shape, random } = this
     if (group.bag.length === 0) return
-    const index = chance.next() < 0.7 ? 0 : Math.floor(chance.next() * group.bag.length)
-    const [message] = chance.next() < shape.double ? [group.bag[index]!] : group.bag.splice(index, 1)
-    if (chance.next() < shape.loss) return
+    const index = random.next() < 0.7 ? 0 : Math.floor(random.next() * group.bag.length)
+    const [message] = random.next() < shape.double ? [group.bag[index]!] : group.bag.splice(index, 1)
+    if (random.next() < shape.loss) return
     group.deliver(message!)
     if (group.bag.length > 200) group.bag.splice(0, 100)
   }
@@ -164,16 +164,16 @@ class Run {
       })
       this.count('forgot')
     } else member.restart({ ...(member.raft.amnesia ? { amnesia: 'surely' } : {}) })
-    if (this.chance.next() < 0.5) member.log.memoryStart = member.log.endOffset
+    if (this.random.next() < 0.5) member.log.memoryStart = member.log.endOffset
     for (const other of this.group.members.values()) if (!other.crashed) other.raft.peerStatus(member.self, true)
   }
 
   change ({ raft }: Member): void {
     if (raft.leading === undefined) return
     const ids = [...this.group.members.keys()]
-    const voters = ids.filter(() => this.chance.next() < 0.6).slice(0, 3)
+    const voters = ids.filter(() => this.random.next() < 0.6).slice(0, 3)
     if (voters.length === 0) return
-    raft.leading.setTarget({ voters, learners: ids.filter(id => !voters.includes(id) && this.chance.next() < 0.3) })
+    raft.leading.setTarget({ voters, learners: ids.filter(id => !voters.includes(id) && this.random.next() < 0.3) })
     this.count('changes')
   }
 
@@ -218,7 +218,7 @@ class Run {
       if (what !== undefined) return `step ${step}: ${what}`
     }
     for (const member of this.group.members.values()) if (member.crashed) this.restart(member)
-    const what = whatIsLeftUndone(this.group, this.chance.uint32()) ?? this.check()
+    const what = whatIsLeftUndone(this.group, this.random.uint32()) ?? this.check()
     if (what !== undefined) return `at rest: ${what}`
     const leader = this.group.leader!
     for (const [batch] of this.memory.committed) {

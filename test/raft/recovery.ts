@@ -1,5 +1,5 @@
 /** Whether a group, whatever state it is in, comes to rest well once everybody runs, disks work and messages arrive. */
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { Group } from './kit.ts'
 
 /** Elections that nobody wins are rare when timeouts differ: so many timeouts are enough. */
@@ -20,11 +20,11 @@ export function samples (
 
 /** @returns what is not as it should be */
 export function whatIsLeftUndone (group: Group, seed = 1): string | undefined {
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const members = [...group.members.values()]
   for (const member of members) {
     if (member.crashed) member.restart()
-    member.options = { ...member.options, random: () => chance.next() }
+    member.options = { ...member.options, random: () => random.next() }
     member.ready()
   }
   for (const { raft } of members) for (const { self } of members) if (raft.isDown(self)) raft.peerStatus(self, true)

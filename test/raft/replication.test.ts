@@ -131,11 +131,11 @@ t.test("figure 7: whatever a follower's log has become, it becomes the leader's"
     t.equal(group.at(1).raft.role, 'leader', name)
     t.equal(shapeOf(group.at(2)), shapeOf(group.at(1)), name)
     t.equal(group.at(2).raft.highWatermark, 11, name)
-    const refusals =
+    const rejections =
       messages.filter(message => message.from === 2 && message.kind === 'entries-appended' && message.rejected).length
     t.ok(
-      refusals <= 4,
-      `${name}: ${refusals} refusals; a whole term is passed over at once, and some messages were on their way`
+      rejections <= 4,
+      `${name}: ${rejections} refusals; a whole term is passed over at once, and some messages were on their way`
     )
   }
 })

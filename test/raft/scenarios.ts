@@ -88,7 +88,7 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
     group.at(3).fill('', { term: 1 })
     candidates(group, 1, 3)
     group.bag.push({ kind: 'voted', from: 2 as MemberId, to: 1 as MemberId, term: 1 as Term, granted: true })
-    return { group, budget: { crash: 1 }, bagMax: 5, keepsOldAnswers: true }
+    return { group, budget: { crash: 1 }, bagMax: 5, keepsOldResponses: true }
   },
 
   /** Something is committed, and one member knows nothing of it. */

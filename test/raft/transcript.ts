@@ -58,7 +58,7 @@ function about (message: RaftMessage): string {
       return `TERM high watermark ${message.highWatermark}, sent to ${message.sentEnd}${
         message.readRound > 0 ? `, read ${message.readRound}` : ''
       }${message.quiesce ? ', sleep' : ''}`
-    case 'heartbeat-answered':
+    case 'heartbeat-response':
       return `TERM sent to ${message.sentEnd}, agrees to ${message.endOffset}${
         message.readRound > 0 ? `, read ${message.readRound}` : ''
       }`

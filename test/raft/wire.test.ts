@@ -2,7 +2,7 @@ import fc from '../properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
 import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import type { AppendEntries, RaftMessage } from '../../src/raft/messages.ts'
 import {
   groupKeyBytes,
@@ -43,7 +43,7 @@ t.test('every message is read as it was written, in exactly the bytes that were 
 })
 
 t.test('what is not whole, or has something behind it, is no message', async t => {
-  const chance = seededChance(3)
+  const random = seededRandom(3)
   for (const message of [...oneOfEachKind(), ...fc.sample(raftMessages, { seed: 9, numRuns: 60 })]) {
     const { bytes, view, end } = written(message)
     const left = [...Array(end).keys()].filter(size => readRaftMessage(bytes, view, 0, size) !== undefined)
@@ -53,7 +53,7 @@ t.test('what is not whole, or has something behind it, is no message', async t =
     t.equal(readRaftMessage(bytes, view, 0, 0), undefined)
     for (let i = 0; i < 300; i++) {
       const other = bytes.slice()
-      other[Math.floor(chance.next() * end)] = chance.uint32()
+      other[Math.floor(random.next() * end)] = random.uint32()
       const read = readRaftMessage(other, memoryOf(other.buffer).view, 0, end)
       if (read !== undefined) t.ok(read.from > 0 && read.to > 0 && read.term >= 0)
     }
@@ -61,32 +61,32 @@ t.test('what is not whole, or has something behind it, is no message', async t =
 })
 
 t.test('what is out of range is no message', async t => {
-  const refused = (change: (view: DataView) => void, message: RaftMessage): void => {
+  const rejected = (change: (view: DataView) => void, message: RaftMessage): void => {
     const { bytes, view, end } = written(message)
     change(view)
     t.equal(readRaftMessage(bytes, view, 0, end), undefined, `${message.kind}: ${change.toString()}`)
   }
   for (const message of oneOfEachKind()) {
-    refused(view => view.setUint8(0, 0), message)
-    refused(view => view.setUint8(0, 11), message)
-    refused(view => view.setUint8(0, 255), message)
-    refused(view => view.setUint8(1, 3), message)
-    if (message.kind !== 'entries-appended') refused(view => view.setUint8(1, 2), message)
-    if (!('round' in message)) refused(view => view.setUint16(2, 1), message)
-    refused(view => view.setInt32(4, 0, true), message)
-    refused(view => view.setInt32(8, -1, true), message)
-    refused(view => view.setInt32(12, -1, true), message)
+    rejected(view => view.setUint8(0, 0), message)
+    rejected(view => view.setUint8(0, 11), message)
+    rejected(view => view.setUint8(0, 255), message)
+    rejected(view => view.setUint8(1, 3), message)
+    if (message.kind !== 'entries-appended') rejected(view => view.setUint8(1, 2), message)
+    if (!('round' in message)) rejected(view => view.setUint16(2, 1), message)
+    rejected(view => view.setInt32(4, 0, true), message)
+    rejected(view => view.setInt32(8, -1, true), message)
+    rejected(view => view.setInt32(12, -1, true), message)
     if (raftMessageBytes(message) === 16) continue
     for (const value of [-1, 0.5, 2 ** 53, NaN, Infinity, -Infinity]) {
-      refused(view => view.setFloat64(16, value, true), message)
+      rejected(view => view.setFloat64(16, value, true), message)
     }
   }
   const message = oneOfEachKind().find(({ kind }) => kind === 'append-entries') as AppendEntries
-  refused(view => view.setUint32(48, 0xffffffff, true), message)
-  refused(view => view.setUint32(48, (1 << 20) + 1, true), message)
-  refused(view => view.setUint32(52, 0xffffffff, true), message)
-  refused(view => view.setFloat64(32, message.offset - 1, true), message)
-  refused(view => view.setInt32(44, -1, true), message)
+  rejected(view => view.setUint32(48, 0xffffffff, true), message)
+  rejected(view => view.setUint32(48, (1 << 20) + 1, true), message)
+  rejected(view => view.setUint32(52, 0xffffffff, true), message)
+  rejected(view => view.setFloat64(32, message.offset - 1, true), message)
+  rejected(view => view.setInt32(44, -1, true), message)
 })
 
 t.test('pieces of a message stay apart, and are views', async t => {

@@ -48,17 +48,17 @@ t.test('what is cut, counted wrongly or changed at its first record is no more t
     }
   }
   const one = encodeRecords([{ key: 'k', value: 'value', headers: [{ key: 'h', value: 'x' }] }])
-  let refused = 0
+  let rejected = 0
   for (let at = 0; at < one.length; at++) {
     for (let value = 0; value < 256; value++) {
       const changed = one.slice()
       changed[at] = value
       if (scan.read(changed, 0, 1, 0)) {
         if (!canRead(changed)) t.fail(`taken with ${value} at ${at}`)
-      } else refused++
+      } else rejected++
     }
   }
-  t.ok(refused > 1000)
+  t.ok(rejected > 1000)
 })
 
 t.test('bytes by chance are no records, and end the walk', async () => {

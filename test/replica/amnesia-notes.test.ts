@@ -2,7 +2,7 @@
 import t from 'tap'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 t.test('surely goes before maybe, and both are over once the log is whole', async t => {
@@ -28,7 +28,7 @@ t.test('surely goes before maybe, and both are over once the log is whole', asyn
 })
 
 t.test('a note outlives a loss of power, and one that is taken back at once does not come after that', async t => {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   await disk.makeFolder('/d')
   await new AmnesiaNotes(disk, '/d/a', () => {}).write('maybe')
   const after = disk.crash()

@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
-import { type Chance, seededChance } from '../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { testSeeds } from '../seeds.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
@@ -14,14 +14,14 @@ const everybody = [1, 2, 3, 4, 5]
 
 class Chaos {
   readonly cluster: ValuesCluster
-  readonly chance: Chance
+  readonly random: RandomSource
   /** What the group was told last to become. */
   target = [1, 2, 3]
   generation = 0
   readonly deeds: string[] = []
 
   constructor (seed: number) {
-    this.chance = seededChance(seed)
+    this.random = seededRandom(seed)
     this.cluster = new ValuesCluster({
       seed,
       poolBytes: 32 << 10,
@@ -36,7 +36,7 @@ class Chaos {
   }
 
   #picks<T> (list: readonly T[]): T {
-    return list[Math.floor(this.chance.next() * list.length)]!
+    return list[Math.floor(this.random.next() * list.length)]!
   }
 
   get #isWeak (): boolean {
@@ -44,15 +44,15 @@ class Chaos {
   }
 
   #below (end: number): number {
-    return Math.floor(this.chance.next() * end)
+    return Math.floor(this.random.next() * end)
   }
 
   #weather (): void {
     const { links } = this.cluster
     const [lose, double, slow] = [this.#picks([0, 0, 0.02, 0.2]), this.#picks([0, 0.1]), this.#picks([0, 0, 5, 60])]
-    links.lose = () => this.chance.next() < lose
-    links.double = () => this.chance.next() < double
-    links.delayMs = () => 0.5 + this.chance.next() * slow
+    links.lose = () => this.random.next() < lose
+    links.double = () => this.random.next() < double
+    links.delayMs = () => 0.5 + this.random.next() * slow
   }
 
   #node (): Node<Values> | undefined {
@@ -81,8 +81,8 @@ class Chaos {
       case 2:
         if (node === undefined || dead.length > 1) break
         this.deeds.push(`crash ${node.member}`)
-        node.crash(!this.#isWeak && this.chance.next() < 0.5)
-        if (this.chance.next() < 0.5) cluster.tellPeers(node.member, false)
+        node.crash(!this.#isWeak && this.random.next() < 0.5)
+        if (this.random.next() < 0.5) cluster.tellPeers(node.member, false)
         break
       case 3:
       case 4:
@@ -142,7 +142,7 @@ class Chaos {
   }
 
   #shuffled (): number[] {
-    return everybody.map(member => ({ member, at: this.chance.next() })).sort((a, b) => a.at - b.at).map(({ member }) =>
+    return everybody.map(member => ({ member, at: this.random.next() })).sort((a, b) => a.at - b.at).map(({ member }) =>
       member
     )
   }

@@ -67,7 +67,7 @@ t.test('a leader whose disk is full leaves the lead to another, and follows when
   old.disk.capacity = old.disk.usedBytes
   cluster.propose(3, 100_000)
   await cluster.until(
-    () => old.log.refusal === 'full' && cluster.leader !== undefined && cluster.leader !== old,
+    () => old.log.rejection === 'full' && cluster.leader !== undefined && cluster.leader !== old,
     'another leads'
   )
   await cluster.elected()
@@ -79,7 +79,7 @@ t.test('a leader whose disk is full leaves the lead to another, and follows when
   await cluster.run(20_000)
   t.notOk(old.replica.role === 'leader')
   const { term } = cluster.leader!.replica
-  t.same([old.log.logEndOffset, old.log.refusal], [5, 'full'])
+  t.same([old.log.logEndOffset, old.log.rejection], [5, 'full'])
   old.disk.capacity = Infinity
   await cluster.even()
   t.equal(cluster.leader!.replica.term, term, 'nobody was disturbed')
@@ -93,7 +93,7 @@ t.test('a follower whose disk is full is waited for, without hurry', async t => 
   const node = cluster.followers[0]!
   node.disk.capacity = node.disk.usedBytes
   cluster.propose(4, 100_000)
-  await cluster.until(() => node.log.refusal === 'full', 'it is full')
+  await cluster.until(() => node.log.rejection === 'full', 'it is full')
   await cluster.run(3000)
   t.notOk(cluster.leader!.replica.inSync().includes(node.member))
   t.equal(cluster.leader!.replica.highWatermark, 9)
@@ -114,7 +114,7 @@ t.test('a follower whose disk is full is waited for, without hurry', async t => 
 async function fillAll (cluster: ValuesCluster): Promise<void> {
   for (const node of cluster.live) node.disk.capacity = node.disk.usedBytes
   cluster.propose(1, 100_000)
-  await cluster.until(() => cluster.live.every(({ log }) => log.refusal === 'full'), 'all are full')
+  await cluster.until(() => cluster.live.every(({ log }) => log.rejection === 'full'), 'all are full')
 }
 
 t.test('all disks are full: one leads for those who read, and when there is room again writes go on', async t => {
@@ -132,7 +132,7 @@ t.test('all disks are full: one leads for those who read, and when there is room
   t.same([cluster.leader?.member, leader.replica.term], [leader.member, term], 'it stays')
   for (const node of cluster.live) node.disk.capacity = Infinity
   await cluster.append(3)
-  t.same([cluster.leader!.log.refusal, cluster.check(), cluster.crashes], [undefined, [], []])
+  t.same([cluster.leader!.log.rejection, cluster.check(), cluster.crashes], [undefined, [], []])
   await cluster.close()
 })
 
@@ -153,7 +153,7 @@ t.test('all disks are full, and room comes elsewhere than at the leader: it hand
   await cluster.until(() => leader!.replica.highWatermark === leader!.log.logEndOffset, 'two of three are enough')
   await cluster.run(10_000)
   t.equal(cluster.leader, leader)
-  t.same([full.log.logEndOffset, full.log.refusal], [5, 'full'])
+  t.same([full.log.logEndOffset, full.log.rejection], [5, 'full'])
   full.disk.capacity = Infinity
   await cluster.even()
   t.same([cluster.check(), cluster.crashes], [[], []])
@@ -343,7 +343,7 @@ t.test('who may have lost the word that others are in its group waits for them, 
   const options = {
     initial: [1],
     config: { flush: 'os' as const },
-    meant: [1, 2, 3] as MemberId[],
+    intendedMembers: [1, 2, 3] as MemberId[],
     amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
   }
   const cluster = new ValuesCluster(options)
@@ -373,7 +373,7 @@ t.test('who may have lost the word that others are in its group waits for them, 
   await alone.append(1)
   t.same(alone.check(), [])
   await alone.close()
-  const only = new ValuesCluster({ ...options, meant: [1] as MemberId[] })
+  const only = new ValuesCluster({ ...options, intendedMembers: [1] as MemberId[] })
   await only.append(3)
   only.at(1).crash(false)
   only.at(1).start()

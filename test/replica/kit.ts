@@ -4,7 +4,7 @@
  */
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'
@@ -44,7 +44,7 @@ export interface ClusterOptions {
   readonly limits?: Partial<RaftLimits>
   /** Memory for the newest bytes of a log; small, so that followers that lag are served from the files. */
   readonly poolBytes?: number
-  readonly meant?: readonly MemberId[]
+  readonly intendedMembers?: readonly MemberId[]
   /** Bytes a second for followers that lag. */
   readonly throttle?: number
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
@@ -78,7 +78,7 @@ export class Node<State extends DerivedState = DerivedState> {
   loads = 0
   /** What controller and client of this node got. */
   told: Message[] = []
-  answers: Array<Message & { readonly correlation: number }> = []
+  replies: Array<Message & { readonly correlation: number }> = []
   system!: ActorSystem
   replica!: Replica
   state!: State
@@ -92,7 +92,7 @@ export class Node<State extends DerivedState = DerivedState> {
     this.cluster = cluster
     const { scheduler, seed } = cluster
     this.disk = new FaultyDisk({
-      chance: seededChance(seed * 100 + member),
+      random: seededRandom(seed * 100 + member),
       schedule: (delayMs, work) => {
         scheduler.later(delayMs, work)
       },
@@ -153,7 +153,7 @@ export class Node<State extends DerivedState = DerivedState> {
     })))
     started(system.start(clientId, async () => ({
       receive: message => {
-        this.answers.push(message as Message & { correlation: number })
+        this.replies.push(message as Message & { correlation: number })
       }
     })))
     started(system.start(votesId, async () =>
@@ -167,10 +167,10 @@ export class Node<State extends DerivedState = DerivedState> {
       const notes = new AmnesiaNotes(disk, directory, error => {
         this.crashes.push(error as Error)
       })
-      if (await notes.isAstray()) {
+      if (await notes.isDiverged()) {
         await notes.write('surely')
         await disk.removeFolder(directory)
-        await notes.removeAstray()
+        await notes.removeDiverged()
       }
       const isLost = (await disk.list(directory)).length === 0 && (await readVotedGroups(disk, '/data/meta')).has(group)
       if (isLost && this.cluster.initial.voters.length > 1) await notes.write('surely')
@@ -192,7 +192,7 @@ export class Node<State extends DerivedState = DerivedState> {
         self: this.member,
         votes: votesId,
         peers: peersId,
-        chance: seededChance(this.cluster.seed * 1000 + this.member * 10 + this.starts),
+        random: seededRandom(this.cluster.seed * 1000 + this.member * 10 + this.starts),
         timing: {
           tickMs: 50,
           heartbeatTicks: 2,
@@ -216,7 +216,7 @@ export class Node<State extends DerivedState = DerivedState> {
         onDamage: (offset, from) => {
           this.damages.push([offset, from])
         },
-        meant: options.meant ?? [this.member]
+        intendedMembers: options.intendedMembers ?? [this.member]
       })
       this.#made = own
       this.replica = replica
@@ -375,7 +375,7 @@ export class Cluster<State extends DerivedState = DerivedState> {
     const end = this.leader?.log.logEndOffset
     return this.live.every(({ log, replica }) =>
       log.logEndOffset === end && log.durableEndOffset === end && replica.highWatermark === end &&
-      log.refusal === undefined
+      log.rejection === undefined
     )
   }
 
@@ -413,7 +413,7 @@ export class Cluster<State extends DerivedState = DerivedState> {
   toString (): string {
     return this.live.map(({ member, replica, log, crashes }) =>
       `${member} ${replica.role} term ${replica.term} leader ${replica.leader} log ${log.firstOffset}..${log.durableEndOffset}..${log.logEndOffset} hw ${replica.highWatermark} ${
-        log.refusal ?? ''
+        log.rejection ?? ''
       } ` +
       `${JSON.stringify(replica.configuration)} ${crashes.at(-1)?.stack ?? ''}`
     ).join('\n')

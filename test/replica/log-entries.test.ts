@@ -43,7 +43,7 @@ t.test('records are read when they are committed, and not if they are taken back
   t.same(applied, [])
   entries.truncate(2 as Offset)
   apply(2, 2)
-  t.same([...entries.pending()], [1, 2, 3])
+  t.same([...entries.uncommitted()], [1, 2, 3])
   entries.commit(3 as Offset)
   t.same(applied, [1, 2, 3])
   t.end()
@@ -140,7 +140,7 @@ t.test('batches in order, each once, whatever is cut off and comes again', t => 
   entries.truncate(2 as Offset)
   t.equal(entries.appliedEnd, 3, 'the disks of others hold what this one has lost')
   arrive(configuration(), 2)
-  t.equal(entries.pendingCount, 0, 'it comes again, and is not applied again')
+  t.equal(entries.uncommittedCount, 0, 'it comes again, and is not applied again')
   t.throws(() => add(3), /follow/)
   applied.length = 0
   for (let end = 4; end < 3000; end++) add(end)

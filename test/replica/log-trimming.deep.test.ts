@@ -1,7 +1,7 @@
 /** A state machine's log is emptied again and again while brokers crash and disks fail: nothing acknowledged is lost. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { type StateMachine, StateMachineHost } from '../../src/replica/state-machine.ts'
 import type { Actor } from '../../src/runtime/actor.ts'
@@ -58,8 +58,8 @@ function owner ({ replica, state }: Parts<LogEntries<Entry, Counts>>): Actor {
 
 for (let seed = 1; seed <= 3; seed++) {
   t.test(`seed ${seed}`, async t => {
-    const chance = seededChance(seed)
-    const below = (end: number): number => Math.floor(chance.next() * end)
+    const random = seededRandom(seed)
+    const below = (end: number): number => Math.floor(random.next() * end)
     const cluster = new Cluster(
       { state: () => new LogEntries<Entry, Counts>(new Counts()), actor: owner },
       { seed, initial: seed % 3 === 0 ? [1] : [1, 2, 3] }

@@ -278,7 +278,7 @@ t.test('the only voter, which leads with a full disk, notes what is wanted when 
   const one = cluster.at(1)
   one.disk.capacity = one.disk.usedBytes + 100
   cluster.propose(40, 3000)
-  await cluster.until(() => one.log.refusal === 'full', 'it is full')
+  await cluster.until(() => one.log.rejection === 'full', 'it is full')
   await cluster.run(20_000)
   aim(cluster, [1])
   await cluster.run(1000)

@@ -75,10 +75,10 @@ class Placed implements PlacedOwner {
   }
 
   #say ({ replyTo, correlation, word }: Say, out: Outbox): void {
-    const answer = (said: boolean, out: Outbox): void =>
+    const respond = (said: boolean, out: Outbox): void =>
       out.tell(replyTo, { kind: 'said', correlation, said } as Message)
-    if (this.#host.canDecide) this.#host.decide([word], answer, out)
-    else answer(false, out)
+    if (this.#host.canDecide) this.#host.decide([word], respond, out)
+    else respond(false, out)
   }
 }
 
@@ -128,16 +128,16 @@ t.test('who asks while it hands over is answered when the next leader is known',
   const { cluster, actors, leader, next } = await setUp()
   leader.tell({ kind: 'transfer-leader', to: next.member })
   say(leader, 'a', 'b')
-  t.same(leader.answers, [], 'they wait')
-  await cluster.until(() => leader.answers.length === 2, 'both are answered')
+  t.same(leader.replies, [], 'they wait')
+  await cluster.until(() => leader.replies.length === 2, 'both are answered')
   t.equal(leader.replica.leader, next.member)
-  t.same(leader.answers, [0, 1].map(correlation => ({ kind: 'said', correlation, said: false })))
+  t.same(leader.replies, [0, 1].map(correlation => ({ kind: 'said', correlation, said: false })))
   t.same(actors.get(leader)!.calls, ['leads', 'deposed', 'leads no more'])
   await cluster.until(() => next.told.length > 1 && next.replica.canAppend, 'the next one leads')
   t.match(next.told.at(-1), { kind: 'leader-elected', leader: next.member })
   say(next, 'c')
   await cluster.even()
-  t.match(next.answers, [{ said: true }])
+  t.match(next.replies, [{ said: true }])
   t.same(leader.state.machine.words, ['c'])
   await cluster.close()
   t.same(actors.get(next)!.calls, ['leads', 'leads no more'])
@@ -149,8 +149,8 @@ t.test('a hand-over that comes to nothing: what waited is decided', async t => {
   cluster.links.apart.add(next.member)
   leader.tell({ kind: 'transfer-leader', to: next.member })
   say(leader, 'a', 'b')
-  await cluster.until(() => leader.answers.length === 2, 'both are answered')
-  t.match(leader.answers, [{ said: true }, { said: true }])
+  await cluster.until(() => leader.replies.length === 2, 'both are answered')
+  t.match(leader.replies, [{ said: true }, { said: true }])
   t.same(leader.state.machine.words, ['a', 'b'])
   t.same(actors.get(leader)!.calls, ['leads'])
   await cluster.close()

@@ -6,7 +6,7 @@ import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import type { Configuration } from '../../src/raft/configuration.ts'
 import { configurationBatch, leaderChangeBatch, logStartBatch } from '../../src/record/control-record.ts'
 import { baseOffsetOf, stamp } from '../../src/record/record-batch.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { LogHost } from '../log/kit.ts'
@@ -149,7 +149,7 @@ t.test('who is in a group when its log is made holds, whatever a later start is 
 t.test('a crash while the log is made leaves no log, or one that knows its group', async t => {
   const seen = new Set<boolean>()
   for (let operations = 0; operations < 40; operations++) {
-    const disk = new FaultyDisk({ chance: seededChance(operations) })
+    const disk = new FaultyDisk({ random: seededRandom(operations) })
     let left = operations
     disk.fault = () => --left < 0 ? 'EIO' : undefined
     await opened(disk, group([])).catch(() => {})

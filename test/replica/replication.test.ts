@@ -1,7 +1,7 @@
 /** Three brokers' replicas of one group: they elect, replicate, fall behind, recover, and sleep. */
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { nextOffsetOf, stamp } from '../../src/record/record-batch.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
@@ -57,10 +57,10 @@ t.test('nothing is committed before a majority has it on disk, and more than a m
 t.test('batches larger than a message, and many more than fit on their way, come over links that lose, double and delay', async t => {
   const cluster = new ValuesCluster({ limits: { messageBytesMax: 3000, inflightBytesMax: 9000 } })
   await cluster.elected()
-  const chance = seededChance(1)
-  cluster.links.lose = () => chance.next() < 0.25
-  cluster.links.double = () => chance.next() < 0.3
-  cluster.links.delayMs = () => chance.next() * 30
+  const random = seededRandom(1)
+  cluster.links.lose = () => random.next() < 0.25
+  cluster.links.double = () => random.next() < 0.3
+  cluster.links.delayMs = () => random.next() * 30
   for (let i = 0; i < 30; i++) {
     cluster.propose(2, [10, 900, 7000][i % 3])
     await cluster.run(20)
@@ -228,11 +228,11 @@ t.test('a crash while the log begins anew costs nothing but time', async t => {
     await cluster.run(2500)
     await giveUp(cluster, cluster.leader!, cluster.leader!.log.segments[2]!.base)
     behind.start()
-    for (let i = 0; i < 20_000 && (!behind.isUp || behind.log.refusal !== 'truncating'); i++) await cluster.run(0.2)
-    if (behind.log.refusal !== 'truncating') t.fail('it never begins anew')
+    for (let i = 0; i < 20_000 && (!behind.isUp || behind.log.rejection !== 'truncating'); i++) await cluster.run(0.2)
+    if (behind.log.rejection !== 'truncating') t.fail('it never begins anew')
     const operations = (): number => [...behind.disk.counts.values()].reduce((sum, count) => sum + count)
     const until = operations() + moment
-    while (operations() < until && behind.log.refusal === 'truncating') await cluster.run(0.05)
+    while (operations() < until && behind.log.rejection === 'truncating') await cluster.run(0.05)
     behind.crash(true)
     await cluster.run(200)
     behind.start()

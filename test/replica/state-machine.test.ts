@@ -32,7 +32,7 @@ class Sums implements StateMachine<[key: string, add: number]> {
 }
 
 type State = LogEntries<[string, number], Sums>
-type Wishes = Pick<StateMachineOptions<[string, number], Sums>, 'compaction' | 'leadsWithoutRoom' | 'snapshotBytesMin'>
+type Wishes = Pick<StateMachineOptions<[string, number], Sums>, 'compaction' | 'leadsWithFullDisk' | 'snapshotBytesMin'>
 interface Ask extends Message {
   readonly act: (owner: Owner, out: Outbox) => void
 }
@@ -78,7 +78,7 @@ class Sum {
   }
 
   told = { true: 0, false: 0 }
-  refused = 0
+  rejected = 0
 
   add (node: Node<State>, key: string, add: number): void {
     node.tell({
@@ -88,21 +88,21 @@ class Sum {
           host.decide([[key, add]], committed => {
             this.told[`${committed}`]++
           }, out)
-        } else this.refused++
+        } else this.rejected++
       }
     } as Message)
   }
 
   read (node: Node<State>): { state: string | undefined, known?: boolean } {
-    const answer: { state: string | undefined, known?: boolean } = { state: undefined }
+    const reply: { state: string | undefined, known?: boolean } = { state: undefined }
     node.tell({
       kind: 'ask',
       act: ({ host }: Owner, out: Outbox) =>
         host.read(known => {
-          Object.assign(answer, { known, state: String(host.machine) })
+          Object.assign(reply, { known, state: String(host.machine) })
         }, out)
     } as Message)
-    return answer
+    return reply
   }
 
   /** The leader, once it decides. */
@@ -188,7 +188,7 @@ t.test('the log stays short; who was away, and all after a loss of power, have t
   await sum.deciding()
   await cluster.even()
   t.same([...sum.states], [before])
-  t.equal(sum.told.true + sum.refused, 480)
+  t.equal(sum.told.true + sum.rejected, 480)
   t.same(cluster.crashes, [])
   await cluster.close()
 })
@@ -274,10 +274,10 @@ t.test('a log that was to be emptied while its disk was full is trimmed when the
   await cluster.even()
   node.disk.capacity = node.disk.usedBytes
   sum.add(node, 'a'.repeat(100_000), 1)
-  await cluster.until(() => node.log.refusal === 'full', 'the disk is full')
+  await cluster.until(() => node.log.rejection === 'full', 'the disk is full')
   await cluster.run(6 * 60_000)
   node.disk.capacity = Infinity
-  await cluster.until(() => node.log.refusal === undefined, 'there is room')
+  await cluster.until(() => node.log.rejection === undefined, 'there is room')
   sum.add(await sum.deciding(), 'b', 1)
   await cluster.run(6 * 60_000)
   t.ok(await storedBytes(node) < 2000)
@@ -417,9 +417,9 @@ t.test('a new leader whose disk is full takes decisions when there is room', asy
       leader.replica.transfer(next.member, out)
     }
   } as Message)
-  await cluster.until(() => next.log.refusal === 'full', 'its first entry does not fit')
+  await cluster.until(() => next.log.rejection === 'full', 'its first entry does not fit')
   next.disk.fault = undefined
-  await cluster.until(() => next.log.refusal === undefined, 'there is room')
+  await cluster.until(() => next.log.rejection === undefined, 'there is room')
   sum.add(await sum.deciding(), 'b', 1)
   await cluster.even()
   t.equal(sum.states.size, 1)
@@ -428,7 +428,7 @@ t.test('a new leader whose disk is full takes decisions when there is room', asy
 })
 
 t.test('the only member answers reads with a full disk, if its owner wants to lead without room', async t => {
-  const sum = new Sum({ leadsWithoutRoom: () => true }, { initial: [1] })
+  const sum = new Sum({ leadsWithFullDisk: () => true }, { initial: [1] })
   const { cluster } = sum
   const node = await sum.deciding()
   sum.add(node, 'a', 1)
@@ -436,16 +436,16 @@ t.test('the only member answers reads with a full disk, if its owner wants to le
   node.disk.capacity = node.disk.usedBytes
   sum.add(node, 'a'.repeat(100_000), 1)
   await cluster.until(
-    () => node.log.refusal === 'full' && sum.events.at(-1) === `led ${node.replica.term}`,
+    () => node.log.rejection === 'full' && sum.events.at(-1) === `led ${node.replica.term}`,
     'it leads again'
   )
   const read = sum.read(node)
   sum.add(node, 'a', 1)
   await cluster.run(100)
   t.same(read, { known: true, state: '[["a",1]]' })
-  t.same({ ...sum.told, refused: sum.refused }, { true: 1, false: 1, refused: 1 })
+  t.same({ ...sum.told, rejected: sum.rejected }, { true: 1, false: 1, rejected: 1 })
   node.disk.capacity = Infinity
-  await cluster.until(() => node.log.refusal === undefined, 'there is room')
+  await cluster.until(() => node.log.rejection === undefined, 'there is room')
   sum.add(node, 'b', 1)
   await cluster.even()
   t.equal(String(node.state.machine), '[["a",1],["b",1]]')

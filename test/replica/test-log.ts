@@ -51,7 +51,7 @@ export class TestLog<Entry, Machine extends StateMachine<Entry>> implements Deci
   lose (out: Outbox): ReadonlyArray<Decision<Entry>> {
     const lost = this.pending
     this.pending = []
-    for (const { decided } of lost) decided(false, refusing(out))
+    for (const { decided } of lost) decided(false, rejecting(out))
     return lost
   }
 
@@ -65,7 +65,7 @@ export class TestLog<Entry, Machine extends StateMachine<Entry>> implements Deci
 }
 
 /** Whoever is told that a decision is lost can only send others away. */
-function refusing (out: Outbox): Outbox {
+function rejecting (out: Outbox): Outbox {
   return {
     ...out,
     tell: (to, message) => {

@@ -46,13 +46,13 @@ interface Act extends Message {
   readonly kind: 'act'
   readonly act: (replica: Replica, out: Outbox) => void
 }
-const upkeep: Message = { kind: 'upkeep' }
+const maintenance: Message = { kind: 'maintenance' }
 
 class ValuesOwner implements Actor, ReplicaOwner {
   readonly #replica: Replica
   readonly #state: Values
   readonly #cluster: ValuesCluster
-  #upkeepSet = false
+  #maintenanceSet = false
   #written = false
   #endSeen: Offset
 
@@ -72,14 +72,14 @@ class ValuesOwner implements Actor, ReplicaOwner {
     const { log } = this.#replica
     if (message.kind === 'propose') this.#propose(message as Propose, out)
     else if (message.kind === 'act') (message as Act).act(this.#replica, out)
-    else if (message.kind === 'upkeep') this.#upkeep(out, now)
+    else if (message.kind === 'maintenance') this.#maintenance(out, now)
     else this.#replica.receive(message as ReplicaMessage, out)
     this.#cluster.watch(this.#replica, this.#state)
     this.#written ||= log.logEndOffset !== this.#endSeen
     this.#endSeen = log.logEndOffset
-    if ((this.#written || log.needsUpkeep) && !this.#upkeepSet) {
-      this.#upkeepSet = true
-      out.timer(1000, upkeep)
+    if ((this.#written || log.needsMaintenance) && !this.#maintenanceSet) {
+      this.#maintenanceSet = true
+      out.timer(1000, maintenance)
     }
   }
 
@@ -89,7 +89,7 @@ class ValuesOwner implements Actor, ReplicaOwner {
   }
 
   async close (): Promise<void> {
-    await this.#replica.close(this.#replica.log.pendingBytes === 0)
+    await this.#replica.close(this.#replica.log.unflushedBytes === 0)
   }
 
   #propose ({ text, bytes, records }: Propose, out: Outbox): void {
@@ -102,11 +102,11 @@ class ValuesOwner implements Actor, ReplicaOwner {
     this.#state.values.push({ offset, text })
   }
 
-  #upkeep (out: Outbox, now: number): void {
+  #maintenance (out: Outbox, now: number): void {
     const { log, state } = this.#replica
-    this.#upkeepSet = this.#written = false
+    this.#maintenanceSet = this.#written = false
     log.maintain(now, out)
-    if (log.durableEndOffset === log.logEndOffset && log.refusal === undefined) {
+    if (log.durableEndOffset === log.logEndOffset && log.rejection === undefined) {
       log.checkpoint(out, { offset: log.logEndOffset, bytes: state.snapshot() })
     }
   }

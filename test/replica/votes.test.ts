@@ -5,7 +5,7 @@ import { MetadataState } from '../../src/actors/controller/metadata/state.ts'
 import { metadataGroupKey } from '../../src/actors/controller/options.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, TopicId } from '../../src/base/domain/ids.ts'
-import { seededChance } from '../../src/base/prng.ts'
+import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import type { CheckTopics } from '../../src/replica/placement-messages.ts'
 import { Votes } from '../../src/replica/votes.ts'
@@ -14,20 +14,20 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 
 const votesId = 1 as ActorId
-const askerId = 2 as ActorId
+const requesterId = 2 as ActorId
 const controllerId = 3 as ActorId
 
 async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async () => {}) {
   const scheduler = new VirtualScheduler()
   const disk = new FaultyDisk({
-    chance: seededChance(1),
+    random: seededRandom(1),
     schedule: (delayMs, work) => {
       scheduler.later(delayMs, work)
     },
     delayMs: () => 1
   })
   const system = new ActorSystem({ scheduler })
-  const answers: Array<Record<string, unknown>> = []
+  const replies: Array<Record<string, unknown>> = []
   const metadata = new MetadataState([])
   metadata.apply({ kind: 'topic-created', name: 'g', id: 'g' as TopicId, partitions: 1, replicas: 1, config: {} })
   const controller = { isCurrent: true }
@@ -37,9 +37,9 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
       async () =>
         new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk), controllerId)
     ),
-    system.start(askerId, async () => ({
+    system.start(requesterId, async () => ({
       receive: message => {
-        answers.push(message as unknown as Record<string, unknown>)
+        replies.push(message as unknown as Record<string, unknown>)
       }
     })),
     system.start(controllerId, async () => ({
@@ -51,15 +51,15 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
   return {
     scheduler,
     disk,
-    answers,
+    replies,
     controller,
     save: (correlation: number, term: number, vote: number, group = 'g-0') =>
       system.tell(
         votesId,
-        { kind: 'save-vote', replyTo: askerId, correlation, group, term, vote } as unknown as Message
+        { kind: 'save-vote', replyTo: requesterId, correlation, group, term, vote } as unknown as Message
       ),
     read: (correlation: number, group = 'g-0') =>
-      system.tell(votesId, { kind: 'read-vote', replyTo: askerId, correlation, group } as unknown as Message),
+      system.tell(votesId, { kind: 'read-vote', replyTo: requesterId, correlation, group } as unknown as Message),
     /** What the next process finds. */
     found: async (group = 'g-0') => {
       const opening = HardStateStore.open(disk.crash(), '/data/meta')
@@ -70,20 +70,20 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
 }
 
 t.test('a vote is answered when it is on the disk, and read from then on', async t => {
-  const { scheduler, answers, save, read, found } = await setUp()
+  const { scheduler, replies, save, read, found } = await setUp()
   read(1)
   save(2, 5, 3)
   read(3)
-  t.same(answers.map(({ correlation, term, vote }) => [correlation, term, vote]), [[1, 0, 0], [3, 0, 0]])
+  t.same(replies.map(({ correlation, term, vote }) => [correlation, term, vote]), [[1, 0, 0], [3, 0, 0]])
   await scheduler.advance(10)
-  t.match(answers.at(-1), { kind: 'vote-saved', correlation: 2, term: 5, vote: 3, saved: true })
+  t.match(replies.at(-1), { kind: 'vote-saved', correlation: 2, term: 5, vote: 3, saved: true })
   read(4)
-  t.match(answers.at(-1), { kind: 'vote-read', correlation: 4, term: 5, vote: 3 })
+  t.match(replies.at(-1), { kind: 'vote-read', correlation: 4, term: 5, vote: 3 })
   t.same(await found(), { term: 5, vote: 3 })
 })
 
 t.test('votes of one group come to the disk in the order they came, those of many in one write', async t => {
-  const { scheduler, disk, answers, save, found } = await setUp()
+  const { scheduler, disk, replies, save, found } = await setUp()
   save(1, 1, 1, 'other-0')
   const before = disk.counts.get('write') ?? 0
   for (let term = 1; term <= 20; term++) {
@@ -91,32 +91,32 @@ t.test('votes of one group come to the disk in the order they came, those of man
     save(term * 2 + 1, term, 2)
   }
   await scheduler.advance(20)
-  t.equal(answers.filter(({ saved }) => saved).length, 41)
+  t.equal(replies.filter(({ saved }) => saved).length, 41)
   t.equal(disk.counts.get('write')! - before, 1, 'behind the first, which is under way')
   t.same(await found(), { term: 20, vote: 2 })
 })
 
 t.test('a disk that fails is told of, and works again', async t => {
-  const { scheduler, disk, answers, save, found } = await setUp()
+  const { scheduler, disk, replies, save, found } = await setUp()
   disk.fault = operation => operation === 'write' ? 'EIO' : undefined
   save(1, 1, 1)
   await scheduler.advance(10)
-  t.match(answers.at(-1), { correlation: 1, saved: false })
+  t.match(replies.at(-1), { correlation: 1, saved: false })
   disk.fault = undefined
   save(2, 1, 1)
   await scheduler.advance(20)
-  t.match(answers.at(-1), { correlation: 2, saved: true })
+  t.match(replies.at(-1), { correlation: 2, saved: true })
   t.same(await found(), { term: 1, vote: 1 })
 })
 
 t.test('on a full disk the reserve makes room', async t => {
-  const { scheduler, disk, answers, save, found } = await setUp(async disk => {
+  const { scheduler, disk, replies, save, found } = await setUp(async disk => {
     disk.capacity = Infinity
   })
   disk.capacity = disk.usedBytes
   save(1, 1, 1)
   await scheduler.advance(30)
-  t.match(answers, [{ correlation: 1, saved: true }])
+  t.match(replies, [{ correlation: 1, saved: true }])
   t.same(await found(), { term: 1, vote: 1 })
 })
 
@@ -125,18 +125,18 @@ t.test('what is tried again on a full disk never undoes what came after it', asy
   const reserve = new Promise<void>(resolve => {
     spent = resolve
   })
-  const { scheduler, disk, answers, save, found } = await setUp(async () => await reserve)
+  const { scheduler, disk, replies, save, found } = await setUp(async () => await reserve)
   disk.capacity = disk.usedBytes
   save(1, 5, 1)
   await scheduler.advance(10)
-  t.same(answers, [], 'it waits for the reserve')
+  t.same(replies, [], 'it waits for the reserve')
   disk.capacity = Infinity
   save(2, 6, 2)
   await scheduler.advance(20)
-  t.match(answers, [{ correlation: 2, saved: true }])
+  t.match(replies, [{ correlation: 2, saved: true }])
   spent()
   await scheduler.advance(20)
-  t.match(answers[1], { correlation: 1, saved: false })
+  t.match(replies[1], { correlation: 1, saved: false })
   t.same(await found(), { term: 6, vote: 2 })
 })
 

@@ -100,7 +100,7 @@ t.test('an ask is answered, and its deadline then means nothing', async t => {
   const { system, scheduler, start } = setup()
   await start(2, new Probe(echo))
   let correlation = 0
-  const asker = await start(
+  const requester = await start(
     1,
     new Probe((message, out) => {
       if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
@@ -108,7 +108,7 @@ t.test('an ask is answered, and its deadline then means nothing', async t => {
   )
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(1000)
-  t.same(asker.seen, [{ kind: 'go' }, { kind: 'pong', correlation }])
+  t.same(requester.seen, [{ kind: 'go' }, { kind: 'pong', correlation }])
   t.equal(system.stats().openAsks, 0)
 })
 
@@ -126,7 +126,7 @@ t.test('an ask without an answer ends at its deadline, and a later answer is dro
     })
   )
   let correlation = 0
-  const asker = await start(
+  const requester = await start(
     1,
     new Probe((message, out) => {
       if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
@@ -134,12 +134,12 @@ t.test('an ask without an answer ends at its deadline, and a later answer is dro
   )
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(99)
-  t.equal(asker.seen.length, 1)
+  t.equal(requester.seen.length, 1)
   await scheduler.advance(1)
-  t.same(asker.seen[1], { kind: 'undeliverable', correlation, reason: 'expired' })
+  t.same(requester.seen[1], { kind: 'undeliverable', correlation, reason: 'expired' })
   await scheduler.advance(500)
   t.equal(slow.seen.length, 2)
-  t.equal(asker.seen.length, 2)
+  t.equal(requester.seen.length, 2)
 })
 
 t.test('an actor asks with other correlations than its earlier incarnations did, on this thread and on another', async t => {
@@ -147,21 +147,23 @@ t.test('an actor asks with other correlations than its earlier incarnations did,
   const [here, there] = [0, 1].map(thread =>
     setup({ thread: thread as ThreadIndex, placement, limits: { restartFirstMs: 20 } })
   ) as [Setup, Setup]
-  const asked: number[] = []
-  const asker = new Probe((message, out) => {
-    if (message.kind === 'ask') asked.push(out.ask(id(2), { kind: 'ping' }, 100), out.ask(id(2), { kind: 'ping' }, 100))
+  const requested: number[] = []
+  const requester = new Probe((message, out) => {
+    if (message.kind === 'ask') {
+      requested.push(out.ask(id(2), { kind: 'ping' }, 100), out.ask(id(2), { kind: 'ping' }, 100))
+    }
     if (message.kind === 'boom') throw new Error('boom')
   })
-  await here.start(1, asker)
+  await here.start(1, requester)
   here.system.tell(id(1), { kind: 'ask' })
   here.system.tell(id(1), { kind: 'boom' })
   await here.scheduler.advance(20)
   here.system.tell(id(1), { kind: 'ask' })
   await here.system.stop(id(1))
-  await there.start(1, asker)
+  await there.start(1, requester)
   there.system.tell(id(1), { kind: 'ask' })
-  t.equal(asked.length, 6)
-  t.equal(new Set(asked).size, 6)
+  t.equal(requested.length, 6)
+  t.equal(new Set(requested).size, 6)
 })
 
 t.test('a correlation does not come again while its request is open', async t => {
@@ -181,7 +183,7 @@ t.test('a correlation does not come again while its request is open', async t =>
 
 t.test('requests to nobody, to a starting and to a stopped actor are answered', async t => {
   const { system, scheduler, start } = setup()
-  const asker = await start(
+  const requester = await start(
     1,
     new Probe((message, out) => {
       if (message.kind === 'go') {
@@ -203,7 +205,7 @@ t.test('requests to nobody, to a starting and to a stopped actor are answered', 
   await system.stop(id(51))
   go(51)
   await scheduler.settle()
-  t.same(asker.seen.filter(message => message.kind !== 'go'), [
+  t.same(requester.seen.filter(message => message.kind !== 'go'), [
     { kind: 'undeliverable', correlation: 50, reason: 'dead' },
     { kind: 'undeliverable', correlation: 51, reason: 'restarting' },
     { kind: 'pong', correlation: 51 },
@@ -213,7 +215,7 @@ t.test('requests to nobody, to a starting and to a stopped actor are answered', 
 
 t.test('a full mailbox refuses requests and takes replies', async t => {
   const { system, start } = setup({ limits: { mailboxRequestsMax: 4, mailboxMax: 16 } })
-  const answers = await start(3, new Probe())
+  const replies = await start(3, new Probe())
   const busy = await start(2, new Probe())
   await start(
     1,
@@ -224,7 +226,7 @@ t.test('a full mailbox refuses requests and takes replies', async t => {
   )
   system.tell(id(1), { kind: 'go' })
   t.equal(busy.seen.length, 5)
-  t.same(answers.seen, [4, 5].map(correlation => ({ kind: 'undeliverable', correlation, reason: 'mailbox-full' })))
+  t.same(replies.seen, [4, 5].map(correlation => ({ kind: 'undeliverable', correlation, reason: 'mailbox-full' })))
 })
 
 t.test('timers fire in order, can be cancelled, and are never early', async t => {
@@ -319,7 +321,7 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
   const contexts: number[] = []
   let latePost = (_message: Message): void => {}
   await system.start(id(2), async context => {
-    contexts.push(context.life)
+    contexts.push(context.incarnation)
     const probe = new Probe((message, out) => {
       if (message.kind === 'timed') out.timer(5, { kind: 'forgotten' })
       if (message.kind === 'write') {
@@ -336,28 +338,28 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
     return probe
   })
   const neighbour = await start(3, new Probe())
-  const asked: number[] = []
-  const asker = await start(
+  const requested: number[] = []
+  const requester = await start(
     1,
     new Probe((message, out) => {
-      if (message.kind === 'ask') asked.push(out.ask(id(2), { kind: message.what }, 10_000))
+      if (message.kind === 'ask') requested.push(out.ask(id(2), { kind: message.what }, 10_000))
     })
   )
   const ask = (what: string): void => system.tell(id(1), { kind: 'ask', what } as Message)
-  const answers = (): Message[] => asker.seen.filter(message => message.kind !== 'ask')
+  const responses = (): Message[] => requester.seen.filter(message => message.kind !== 'ask')
   system.tell(id(2), { kind: 'timed' })
   system.tell(id(2), { kind: 'write' })
   ask('parked')
   ask('parked')
-  t.same(answers(), [])
+  t.same(responses(), [])
   system.tell(id(2), { kind: 'boom' })
   t.same(
-    answers(),
-    asked.map(correlation => ({ kind: 'undeliverable', correlation, reason: 'restarting' })),
+    responses(),
+    requested.map(correlation => ({ kind: 'undeliverable', correlation, reason: 'restarting' })),
     'who waited is told at once'
   )
   ask('ping')
-  t.same(answers()[2], { kind: 'undeliverable', correlation: asked[2], reason: 'restarting' })
+  t.same(responses()[2], { kind: 'undeliverable', correlation: requested[2], reason: 'restarting' })
   system.tell(id(3), { kind: 'hello' })
   t.same(neighbour.kinds(), ['hello'])
   await scheduler.settle()
@@ -368,7 +370,7 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
   latePost({ kind: 'written' })
   ask('ping')
   await scheduler.advance(100)
-  t.same(answers()[3], { kind: 'pong', correlation: asked[3] })
+  t.same(responses()[3], { kind: 'pong', correlation: requested[3] })
   t.same(incarnations[1]!.kinds(), ['ping'], 'timers and results of the earlier incarnation are forgotten')
   t.equal(new Set(contexts).size, 2, 'each life has a number of its own')
   t.same(events.map(event => event.kind).filter(kind => kind === 'actor-crashed'), ['actor-crashed'])
@@ -422,9 +424,9 @@ t.test('started runs before the first receive, and stop closes once', async t =>
 t.test('a restart waits for a close that is late, and somebody hears of it', async t => {
   const { system, scheduler, events } = setup({ limits: { closeMs: 50, restartFirstMs: 20 } })
   let closeEnds = (): void => {}
-  let lives = 0
+  let incarnations = 0
   await system.start(id(1), async () => {
-    lives++
+    incarnations++
     return {
       receive: () => {
         throw new Error('boom')
@@ -438,10 +440,10 @@ t.test('a restart waits for a close that is late, and somebody hears of it', asy
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(1000)
   t.same(events.at(-1), { kind: 'actor-close-late', actor: 1, closeMs: 50 })
-  t.equal(lives, 1, 'files of the first life may still be open')
+  t.equal(incarnations, 1, 'files of the first life may still be open')
   closeEnds()
   await scheduler.advance(1000)
-  t.equal(lives, 2)
+  t.equal(incarnations, 2)
   const closed = system.close()
   closeEnds()
   await closed

@@ -25,7 +25,7 @@ t.test('large payloads use memory again that was given back, and only then', asy
   const first = codecs.encode(message(500_000, 1))
   const second = codecs.encode(message(500_000, 2))
   t.not(first.buffer, second.buffer)
-  codecs.giveBack(first)
+  codecs.release(first)
   const third = codecs.encode(message(400_000, 3))
   t.equal(third.buffer, first.buffer)
   t.equal(third.length, 400_000)
@@ -36,7 +36,7 @@ t.test('large payloads use memory again that was given back, and only then', asy
   )
   for (const size of [1000, 5_000_000]) {
     const other = codecs.encode(message(size, 4))
-    codecs.giveBack(other)
+    codecs.release(other)
     t.not(codecs.encode(message(size, 5)).buffer, other.buffer, `${size} bytes are not kept`)
   }
 })

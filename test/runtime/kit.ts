@@ -8,7 +8,7 @@ export interface Told {
   readonly to: ActorId
   readonly message: Message
 }
-export interface Asked extends Told {
+export interface Requested extends Told {
   readonly deadlineMs: number
 }
 export interface Timed {
@@ -21,9 +21,9 @@ export interface Timed {
 export class KitOutbox implements Outbox {
   readonly self: ActorId
   readonly told: Told[] = []
-  readonly asked: Asked[] = []
+  readonly requested: Requested[] = []
   readonly effects: Effect[] = []
-  turnEndAsked = false
+  turnEndRequested = false
   readonly #kit: ActorKit
 
   constructor (kit: ActorKit) {
@@ -35,9 +35,9 @@ export class KitOutbox implements Outbox {
     this.told.push({ to, message })
   }
 
-  ask (to: ActorId, question: Message, deadlineMs: number): number {
+  ask (to: ActorId, request: Message, deadlineMs: number): number {
     const correlation = this.#kit.nextCorrelation++
-    this.asked.push({ to, message: { ...question, replyTo: this.self, correlation } as Message, deadlineMs })
+    this.requested.push({ to, message: { ...request, replyTo: this.self, correlation } as Message, deadlineMs })
     return correlation
   }
 
@@ -57,7 +57,7 @@ export class KitOutbox implements Outbox {
   }
 
   turnEnd (): void {
-    this.turnEndAsked = true
+    this.turnEndRequested = true
   }
 
   effect (effect: Effect): void {

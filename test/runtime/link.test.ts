@@ -11,7 +11,7 @@ import { until } from '../until.ts'
 
 t.setTimeout(600_000)
 
-const asker = 1 as ActorId
+const requester = 1 as ActorId
 const giver = 2 as ActorId
 const messageBytesMax = 10_000
 
@@ -39,32 +39,32 @@ t.test('a message that is too large crosses to no other thread: who asked is tol
   })
   const systems = [systemOf(0), systemOf(1)] as const
   t.teardown(async () => await Promise.all(systems.map(async system => await system.close())))
-  const answers: unknown[] = []
+  const replies: unknown[] = []
   const hear: Actor = {
     receive: message => {
-      answers.push([message.kind, (message as Ask).correlation, (message as Message & { reason?: string }).reason])
+      replies.push([message.kind, (message as Ask).correlation, (message as Message & { reason?: string }).reason])
     }
   }
   const give: Actor<Ask> = {
     receive: ({ correlation, replyTo, wanted }, out) =>
       out.tell(replyTo, { kind: 'given', correlation, bytes: new Uint8Array(wanted) } as Message)
   }
-  await systems[0].start(asker, async () => hear)
+  await systems[0].start(requester, async () => hear)
   await systems[1].start(giver, async () => give as Actor)
   const ask = (correlation: number, bytes: number, wanted: number): void => {
     systems[0].ask(
       giver,
-      { kind: 'give', correlation, replyTo: asker, bytes: new Uint8Array(bytes), wanted } as Message as Ask,
+      { kind: 'give', correlation, replyTo: requester, bytes: new Uint8Array(bytes), wanted } as Message as Ask,
       20_000
     )
   }
-  const answered = async (count: number): Promise<void> => await until(() => answers.length >= count)
+  const onReply = async (count: number): Promise<void> => await until(() => replies.length >= count)
   ask(1, messageBytesMax, 0)
-  t.strictSame(answers, [['undeliverable', 1, 'mailbox-full']])
+  t.strictSame(replies, [['undeliverable', 1, 'mailbox-full']])
   ask(2, 0, messageBytesMax)
-  await answered(2)
+  await onReply(2)
   ask(3, messageBytesMax - 200, messageBytesMax - 200)
-  await answered(3)
-  t.strictSame(answers.slice(1), [['undeliverable', 2, 'mailbox-full'], ['given', 3, undefined]])
+  await onReply(3)
+  t.strictSame(replies.slice(1), [['undeliverable', 2, 'mailbox-full'], ['given', 3, undefined]])
   t.strictSame(systems.map(system => system.stats().crashes), [0, 0])
 })

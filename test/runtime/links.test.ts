@@ -68,9 +68,9 @@ t.test('a busy thread wakes each peer that it has sent to, some turns later', as
     a.send(to, [1])
     a.links.publish(true)
   }
-  t.strictSame([a.links.unrung, b.sleeps, c.sleeps], [true, true, true])
+  t.strictSame([a.links.needsWakeUp, b.sleeps, c.sleeps], [true, true, true])
   a.links.publish(true)
-  t.strictSame([a.links.unrung, b.sleeps, c.sleeps], [false, false, false])
+  t.strictSame([a.links.needsWakeUp, b.sleeps, c.sleeps], [false, false, false])
 })
 
 t.test('a frame that comes to a ring which was just looked at is found in the next turn', async t => {
@@ -122,15 +122,15 @@ t.test('a sender is woken for room, though it was given too little just before i
   for (let i = 0; i < 10; i++) send(360)
   send(3000)
   a.links.publish(false)
-  let hadRoom: boolean | undefined
+  let hadCapacity: boolean | undefined
   let frames = 0
   // Three frames have been given back by then.
   b.receive(() => {
     if (++frames !== 4) return
     a.sleep()
-    hadRoom = a.links.hasWork()
+    hadCapacity = a.links.hasWork()
   })
-  t.strictSame([hadRoom, a.sleeps], [false, false])
+  t.strictSame([hadCapacity, a.sleeps], [false, false])
 })
 
 t.test('what a new thread has sent before it is connected here is received', async t => {

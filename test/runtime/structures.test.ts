@@ -49,7 +49,7 @@ t.test('property: timers know the earliest deadline, and fire in order', async t
 t.test('property: open requests against a map', async t => {
   const step = fc.record({
     do: fc.constantFrom('open', 'open', 'open', 'settle', 'expire', 'crash', 'thread'),
-    asker: fc.integer({ min: 0, max: 3 }),
+    requester: fc.integer({ min: 0, max: 3 }),
     // Few values, some far apart, so that runs in the hash table collide, wrap and get gaps.
     correlation: fc.oneof(fc.integer({ min: 0, max: 12 }), fc.constantFrom(2 ** 31, 2 ** 32 - 1, 65_536)),
     deadline: fc.integer({ min: 0, max: 40 })
@@ -61,24 +61,24 @@ t.test('property: open requests against a map', async t => {
         const placement = new Placement(new SharedArrayBuffer(64))
         const model = new Map<string, { target: number, version: number, thread: number, deadline: number }>()
         const late = new Set<string>()
-        for (const { do: what, asker, correlation, deadline } of steps) {
-          const key = `${asker}/${correlation}`
+        for (const { do: what, requester, correlation, deadline } of steps) {
+          const key = `${requester}/${correlation}`
           const ended: string[] = []
-          const end = (asker: ActorId, correlation: number): void => {
-            ended.push(`${asker}/${correlation}`)
+          const end = (requester: ActorId, correlation: number): void => {
+            ended.push(`${requester}/${correlation}`)
           }
           let expected: string[] = []
           const target = deadline % 4
           if (what === 'open') {
             if (model.has(key)) continue
             const place = placement.set(id(target), target as never, ActorState.running)
-            const opened = asks.open(id(asker), correlation, id(target), place, deadline)
+            const opened = asks.open(id(requester), correlation, id(target), place, deadline)
             if (opened !== (model.size < 16)) return false
             if (!opened) continue
             model.set(key, { target, version: versionOf(place), thread: target, deadline })
             late.delete(key)
           } else if (what === 'settle') {
-            if (asks.settle(id(asker), correlation) !== model.delete(key)) return false
+            if (asks.settle(id(requester), correlation) !== model.delete(key)) return false
           } else {
             const version = versionOf(placement.lookup(id(target)))
             const matches = what === 'expire'
@@ -97,7 +97,7 @@ t.test('property: open requests against a map', async t => {
           }
           if (ended.sort().join() !== expected.sort().join()) return false
           if (asks.count !== model.size) return false
-          if (asks.awaits(id(asker), correlation) !== (model.has(key) || late.has(key))) return false
+          if (asks.awaits(id(requester), correlation) !== (model.has(key) || late.has(key))) return false
           if (asks.next > Math.min(Infinity, ...[...model.values()].map(ask => ask.deadline))) return false
           if (what === 'expire' && asks.next <= deadline / 4) return false
         }

@@ -2,10 +2,10 @@
  * Connections between clients and brokers, in memory. Bytes of one direction arrive in order, after a while, in pieces; while
  * the way is cut they wait, as TCP sends them again, so that what a client gave up long ago can still reach the broker.
  */
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import type { ClientSocket, ReadInto } from '../../src/net/client-socket.ts'
 import { Arena } from './arena.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 import type { World } from './world.ts'
 
 /** How often is looked whether a cut way is whole again. */
@@ -16,7 +16,7 @@ const cutChance = 0.05
 /** A broker as its clients reach it. */
 export interface Server {
   readonly number: number
-  readonly life: Life | undefined
+  readonly incarnation: Incarnation | undefined
   /** Undefined: nobody listens. */
   readonly accept: ((handle: unknown, remote: string) => void) | undefined
 }
@@ -30,7 +30,7 @@ export interface ClientSide {
 
 export class ClientNetwork {
   readonly world: World
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly #latencyMs: number
   /** Brokers that no client reaches now. */
   readonly cut = new Set<number>()
@@ -40,14 +40,14 @@ export class ClientNetwork {
   /** @param latencyMs  the shortest time that a piece takes */
   constructor (world: World, latencyMs: number) {
     this.world = world
-    this.chance = world.chance('client-network')
+    this.random = world.random('client-network')
     this.#latencyMs = latencyMs
   }
 
   latency (): number {
-    const { chance } = this
+    const { random } = this
     // Now and then a packet is lost and sent again.
-    return this.#latencyMs * (1 + chance.next()) + (chance.next() < 0.005 ? 200 * chance.next() : 0)
+    return this.#latencyMs * (1 + random.next()) + (random.next() < 0.005 ? 200 * random.next() : 0)
   }
 
   connect (server: Server, side: ClientSide): ClientConnection {
@@ -60,9 +60,9 @@ export class ClientNetwork {
     this.#open.delete(connection)
   }
 
-  /** A broker's run is over. @param told  its clients notice; else their connections are silent from now on */
-  lifeOver (life: Life, told: boolean): void {
-    for (const connection of this.#open) connection.lifeOver(life, told)
+  /** A broker's run is over. @param isAnnounced  its clients notice; else their connections are silent from now on */
+  incarnationEnded (incarnation: Incarnation, isAnnounced: boolean): void {
+    for (const connection of this.#open) connection.incarnationEnded(incarnation, isAnnounced)
   }
 }
 
@@ -71,7 +71,7 @@ class Way {
   readonly #net: ClientNetwork
   readonly #server: Server
   readonly #name: string
-  readonly #life: () => Life | undefined
+  readonly #incarnation: () => Incarnation | undefined
   /** `null`: the end. */
   readonly #deliver: (bytes: Uint8Array | null) => void
   readonly #waiting: Array<Uint8Array | null> = []
@@ -82,21 +82,21 @@ class Way {
     net: ClientNetwork,
     server: Server,
     name: string,
-    life: () => Life | undefined,
+    incarnation: () => Incarnation | undefined,
     deliver: (bytes: Uint8Array | null) => void
   ) {
     this.#net = net
     this.#server = server
     this.#name = name
-    this.#life = life
+    this.#incarnation = incarnation
     this.#deliver = deliver
   }
 
   /** @param bytes  kept: nobody changes them any more */
   send (bytes: Uint8Array): void {
-    const { chance } = this.#net
-    if (bytes.length > 1 && chance.next() < cutChance) {
-      const at = 1 + Math.floor(chance.next() * (bytes.length - 1))
+    const { random } = this.#net
+    if (bytes.length > 1 && random.next() < cutChance) {
+      const at = 1 + Math.floor(random.next() * (bytes.length - 1))
       this.#sendPiece(bytes.subarray(0, at))
       this.#sendPiece(bytes.subarray(at))
     } else this.#sendPiece(bytes)
@@ -120,7 +120,7 @@ class Way {
   }
 
   #plan (delayMs: number): void {
-    this.#net.world.plan(delayMs, this.#name, this.#life(), () => this.#arrive())
+    this.#net.world.plan(delayMs, this.#name, this.#incarnation(), () => this.#arrive())
   }
 
   /** There is one such event for each piece, and each brings the oldest one: their order is kept whatever the delays. */
@@ -137,7 +137,7 @@ export class ClientConnection {
   readonly #server: Server
   readonly #side: ClientSide
   /** The run that it was begun with. */
-  readonly #life: Life | undefined
+  readonly #incarnation: Incarnation | undefined
   readonly #up: Way
   readonly #down: Way
   #socket: ServerSocket | undefined
@@ -149,8 +149,8 @@ export class ClientConnection {
     this.#net = net
     this.#server = server
     this.#side = side
-    this.#life = server.life
-    this.#up = new Way(net, server, 'request', () => this.#life, bytes => {
+    this.#incarnation = server.incarnation
+    this.#up = new Way(net, server, 'request', () => this.#incarnation, bytes => {
       if (bytes === null) this.#socket?.destroy()
       else this.#socket?.deliver(bytes)
     })
@@ -178,45 +178,45 @@ export class ClientConnection {
     if (this.#socket !== undefined) this.#up.finish()
   }
 
-  lifeOver (life: Life, told: boolean): void {
-    if (life !== this.#life) return
+  incarnationEnded (incarnation: Incarnation, isAnnounced: boolean): void {
+    if (incarnation !== this.#incarnation) return
     this.#up.closed = this.#down.closed = true
-    if (told) this.#refused(this.#net.latency())
+    if (isAnnounced) this.#rejected(this.#net.latency())
   }
 
   /** By the broker, as its client hears of it. */
   serverClosed (): void {
-    this.#refused(this.#net.latency())
+    this.#rejected(this.#net.latency())
   }
 
   copyOf (bytes: Uint8Array): Uint8Array {
     return this.#net.arena.copy([bytes])
   }
 
-  answer (bytes: Uint8Array): void {
+  respond (bytes: Uint8Array): void {
     this.#down.send(bytes)
   }
 
   #connect (): void {
     if (this.#closed) return
     // Silence: the client's own patience ends it.
-    if (this.#net.cut.has(this.#server.number) || this.#life === undefined) {
-      if (this.#life === undefined) this.#refused(0)
+    if (this.#net.cut.has(this.#server.number) || this.#incarnation === undefined) {
+      if (this.#incarnation === undefined) this.#rejected(0)
       return
     }
     const { accept } = this.#server
-    const life = this.#life
-    if (!life.alive || accept === undefined) return this.#refused(this.#net.latency())
-    this.#net.world.plan(0, 'accept', life, () => {
+    const incarnation = this.#incarnation
+    if (!incarnation.alive || accept === undefined) return this.#rejected(this.#net.latency())
+    this.#net.world.plan(0, 'accept', incarnation, () => {
       if (this.#closed) return
-      this.#socket = new ServerSocket(this.#net.world, life, this)
+      this.#socket = new ServerSocket(this.#net.world, incarnation, this)
       accept(this.#socket, `client of broker ${this.#server.number}`)
       for (const bytes of this.#early) this.#up.send(bytes)
       this.#early = []
     })
   }
 
-  #refused (delayMs: number): void {
+  #rejected (delayMs: number): void {
     this.#net.world.plan(delayMs, 'closed', undefined, () => {
       if (this.#closed) return
       this.#end()
@@ -235,7 +235,7 @@ export class ServerSocket implements ClientSocket {
   readonly writableLength = 0
   destroyed = false
   readonly #world: World
-  readonly #life: Life
+  readonly #incarnation: Incarnation
   readonly #connection: ClientConnection
   #read: ReadInto | undefined
   #buffer: Uint8Array | undefined
@@ -245,9 +245,9 @@ export class ServerSocket implements ClientSocket {
   readonly #onClose: Array<() => void> = []
   #corked: Uint8Array[] | undefined
 
-  constructor (world: World, life: Life, connection: ClientConnection) {
+  constructor (world: World, incarnation: Incarnation, connection: ClientConnection) {
     this.#world = world
-    this.#life = life
+    this.#incarnation = incarnation
     this.#connection = connection
   }
 
@@ -279,7 +279,7 @@ export class ServerSocket implements ClientSocket {
     // The broker uses the memory again once it was taken.
     const copy = this.#connection.copyOf(bytes)
     if (this.#corked !== undefined) this.#corked.push(copy)
-    else if (!this.destroyed && copy.length > 0) this.#connection.answer(copy)
+    else if (!this.destroyed && copy.length > 0) this.#connection.respond(copy)
     written?.()
     return true
   }
@@ -291,7 +291,7 @@ export class ServerSocket implements ClientSocket {
   uncork (): void {
     const pieces = this.#corked
     this.#corked = undefined
-    if (pieces !== undefined && !this.destroyed) { for (const piece of pieces) this.#connection.answer(piece) }
+    if (pieces !== undefined && !this.destroyed) { for (const piece of pieces) this.#connection.respond(piece) }
   }
 
   pause (): void {
@@ -303,7 +303,7 @@ export class ServerSocket implements ClientSocket {
     this.#paused = false
     if (this.#planned) return
     this.#planned = true
-    this.#world.plan(0, 'read', this.#life, () => {
+    this.#world.plan(0, 'read', this.#incarnation, () => {
       this.#planned = false
       this.#pump()
     })
@@ -319,7 +319,7 @@ export class ServerSocket implements ClientSocket {
     if (this.destroyed) return
     this.destroyed = true
     this.#connection.serverClosed()
-    this.#world.plan(0, 'socket-closed', this.#life, () => {
+    this.#world.plan(0, 'socket-closed', this.#incarnation, () => {
       for (const listener of this.#onClose) listener()
     })
   }

@@ -19,7 +19,7 @@ export interface DelayedMessage {
 }
 
 /** What a batch of an idempotent producer was answered with; it may be sent and answered again. */
-export interface PutAnswer {
+export interface PutResponse {
   readonly place: string
   readonly producerId: number
   readonly baseSequence: number
@@ -27,11 +27,11 @@ export interface PutAnswer {
 }
 
 /** The state of a message that is no client's guess: it was asked for. */
-export interface DelayedAnswer {
+export interface DelayedResponse {
   readonly message: DelayedMessage
   readonly state: PendingStatus
   readonly sentMs: number
-  readonly answeredMs: number
+  readonly respondedMs: number
   /** See {@link HalfDecided.mayBeForgotten}. */
   readonly mayBeForgotten: boolean
 }

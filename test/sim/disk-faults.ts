@@ -1,12 +1,12 @@
 /** What a broker's disk does to it, now and then: slow operations, syncs that fail, no room. */
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import type { DiskOperation } from '../disk/faulty-disk.ts'
 import type { World } from './world.ts'
 
 export class DiskFaults {
   readonly #world: World
   readonly #broker: number
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #diskMs: number
   /** 1: as fast as it is. */
   slowness = 1
@@ -23,7 +23,7 @@ export class DiskFaults {
   constructor (world: World, broker: number, diskMs: number) {
     this.#world = world
     this.#broker = broker
-    this.#chance = world.chance(`disk-faults-${broker}`)
+    this.#random = world.random(`disk-faults-${broker}`)
     this.#diskMs = diskMs
   }
 
@@ -31,7 +31,7 @@ export class DiskFaults {
     const ms = this.#diskMs * (operation === 'sync' || operation === 'sync-folder' ? 5 : 1)
     const stallMs = operation === 'sync' ? this.stallMs : 0
     if (stallMs > 0) this.#world.note('disk-stalled', this.#broker, () => path)
-    const delayMs = ms * (0.5 + this.#chance.next()) * this.slowness + stallMs
+    const delayMs = ms * (0.5 + this.#random.next()) * this.slowness + stallMs
     if (this.slowness > 1 || stallMs > 0) {
       this.delayedUntilMs = Math.max(this.delayedUntilMs, this.#world.nowMs + delayMs)
     }
@@ -40,7 +40,7 @@ export class DiskFaults {
 
   fault (operation: DiskOperation, path: string): string | undefined {
     const likely = operation === 'sync' ? this.syncFails : this.othersFail
-    if (likely === 0 || this.#chance.next() >= likely) return undefined
+    if (likely === 0 || this.#random.next() >= likely) return undefined
     this.#world.note(operation === 'sync' ? 'sync-failed' : 'io-failed', this.#broker, () => `${operation} ${path}`)
     return 'EIO'
   }

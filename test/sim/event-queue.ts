@@ -1,5 +1,5 @@
 /** What is to happen, by virtual time: a binary heap. Events of one moment happen in the order in which they were planned. */
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 
 /** One thing to happen. It may be called off. */
 export class Planned {
@@ -9,15 +9,15 @@ export class Planned {
   /** What sort of event it is, for the trace and its digest. */
   readonly name: string
   /** The run of a broker that it happens to: it does not if that run is over, and waits while the run is paused. Undefined: to clients, the network, or the world. */
-  readonly life: Life | undefined
+  readonly incarnation: Incarnation | undefined
   /** Undefined: called off. */
   work: (() => void) | undefined
 
-  constructor (at: number, order: number, name: string, life: Life | undefined, work: () => void) {
+  constructor (at: number, order: number, name: string, incarnation: Incarnation | undefined, work: () => void) {
     this.at = at
     this.order = order
     this.name = name
-    this.life = life
+    this.incarnation = incarnation
     this.work = work
   }
 }

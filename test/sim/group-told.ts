@@ -11,7 +11,7 @@ export interface Commit {
   /** From then on it counts; Infinity: nobody knows whether it ever does. */
   countsFromMs: number
   /** The coordinator said that it never counts. */
-  refused: boolean
+  rejected: boolean
 }
 
 export interface FetchedOffset {
@@ -20,7 +20,7 @@ export interface FetchedOffset {
   /** -1: nothing is committed. */
   readonly offset: number
   readonly sentMs: number
-  readonly answeredMs: number
+  readonly respondedMs: number
 }
 
 /** A member was let into a generation. */
@@ -31,7 +31,7 @@ export interface Joined {
   readonly leader: string
   /** Told to the leader alone; empty for all others. */
   readonly members: readonly string[]
-  readonly answeredMs: number
+  readonly respondedMs: number
 }
 
 export interface Assigned {

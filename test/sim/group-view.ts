@@ -4,7 +4,7 @@ import type { Marker } from '../../src/record/transaction-marker.ts'
 import type { Replica } from '../../src/replica/replica.ts'
 import type { Log } from '../../src/log/log.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 
 /** One batch in a log. */
 export interface Entry {
@@ -40,7 +40,7 @@ export class ReplicaView implements Moving {
   readonly broker: number
   readonly log: Log
   /** The run of the broker that has opened the log. */
-  life: Life | undefined
+  incarnation: Incarnation | undefined
   /** In the order of the log. */
   readonly entries: Entry[] = []
   role = 'follower'

@@ -3,11 +3,11 @@ import type { HardState } from '../../src/disk/hard-state-store.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/system-options.ts'
 import type { IsSound } from './invariants/leader-stays.ts'
-import type { DelayedAnswer, DelayedEnd, DelayedMessage, HalfDecided, HalfEnd, PutAnswer } from './delayed-told.ts'
+import type { DelayedResponse, DelayedEnd, DelayedMessage, HalfDecided, HalfEnd, PutResponse } from './delayed-told.ts'
 import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-told.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
 import type { Assigned, Commit, FetchedOffset, Joined } from './group-told.ts'
-import type { IdentityGiven, ProducerStopped, StableEndSeen, Transaction } from './transaction-told.ts'
+import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-told.ts'
 
 export type Violate = (name: string, message: string) => void
 
@@ -45,7 +45,7 @@ export interface Acknowledged {
 }
 
 /** What a client was told of a slot of message groups. */
-export interface SlotTold {
+export interface SlotObservation {
   readonly topic: string
   readonly slot: number
   readonly partition: number
@@ -98,10 +98,10 @@ export interface Invariant {
   folded?(group: GroupView, replica: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void
   /** A replica has written a file of rows, which is right from `end` on. */
   rowsSaved?(group: GroupView, replica: ReplicaView, end: number, bytes: Uint8Array): void
-  putAnswered?(answer: PutAnswer): void
+  putResponse?(response: PutResponse): void
   /** Somebody has asked to cancel it, and was not answered. */
   delayedCancels?(message: DelayedMessage): void
-  delayedAnswered?(answer: DelayedAnswer): void
+  delayedResponse?(response: DelayedResponse): void
   delayedEnded?(end: DelayedEnd): void
   halfDecided?(decided: HalfDecided): void
   halfEnded?(end: HalfEnd): void
@@ -124,11 +124,11 @@ export interface Invariant {
   transactionRead?(transaction: Transaction): void
   /** Its producer was told, or knows. `fate` is what it was before. */
   transactionDecided?(transaction: Transaction, isCommit: boolean): void
-  stableEndSeen?(seen: StableEndSeen): void
+  lastStableOffsetSeen?(seen: LastStableOffsetSeen): void
 
   // ---- ordered messages
 
-  slotTold?(told: SlotTold): void
+  slotObserved?(observed: SlotObservation): void
 }
 
 type Hook = keyof Invariant

@@ -1,7 +1,7 @@
 /** Each invariant, shown what must not be. Most of them are also shown it by planted bugs, see mutations. */
 import t from 'tap'
 import type { Log } from '../../src/log/log.ts'
-import { nobody } from '../../src/raft/configuration.ts'
+import { noMember } from '../../src/raft/configuration.ts'
 import { ReplicaState, onlyMember } from '../../src/replica/replica-state.ts'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
@@ -336,7 +336,7 @@ t.test('a vote that a start does not find', async t => {
   t.same(finds(1, { term: 5 as Term, vote: 3 }), ['VotesKept'])
   t.same(finds(1, { term: 4 as Term, vote: 2 }), ['VotesKept'])
   t.same(finds(1, undefined), ['VotesKept'])
-  stage.tell(invariant => invariant.voteSaved?.(1, 'g-0', { term: 7 as Term, vote: nobody }))
+  stage.tell(invariant => invariant.voteSaved?.(1, 'g-0', { term: 7 as Term, vote: noMember }))
   t.same(finds(1, { term: 7 as Term, vote: 3 }), [], 'the vote came later, and was not called saved yet')
 })
 
@@ -350,7 +350,7 @@ class Consumers extends Stage {
       generation: 1,
       sentMs,
       countsFromMs: sentMs + 1,
-      refused: false,
+      rejected: false,
       ...more
     }
     this.tell(invariant => invariant.commits?.(commit))
@@ -359,14 +359,14 @@ class Consumers extends Stage {
 
   fetches (offset: number, sentMs: number): string[] {
     this.tell(invariant =>
-      invariant.offsetFetched?.({ group: 'g', partition: 0, offset, sentMs, answeredMs: sentMs + 1 })
+      invariant.offsetFetched?.({ group: 'g', partition: 0, offset, sentMs, respondedMs: sentMs + 1 })
     )
     return this.said.splice(0)
   }
 
   joins (memberId: string, more: Partial<Joined> = {}): string[] {
     this.tell(invariant =>
-      invariant.joined?.({ group: 'g', generation: 1, memberId, leader: 'a', members: [], answeredMs: 10, ...more })
+      invariant.joined?.({ group: 'g', generation: 1, memberId, leader: 'a', members: [], respondedMs: 10, ...more })
     )
     return this.said.splice(0)
   }
@@ -382,7 +382,7 @@ t.test('an offset that was committed, and is not there', async t => {
   stage.commit(2, 30)
   t.same(stage.fetches(1, 40), ['AcknowledgedCommitStays'])
   t.same(stage.fetches(2, 40), [])
-  stage.commit(3, 50, { refused: true, countsFromMs: Infinity })
+  stage.commit(3, 50, { rejected: true, countsFromMs: Infinity })
   t.same(stage.fetches(3, 60), ['AcknowledgedCommitStays'], 'it was refused')
 })
 
@@ -405,7 +405,7 @@ t.test('partitions that belong to two members', async t => {
   }
   t.same([...assign(1, 'a', 0, 1), ...assign(1, 'b', 2), ...assign(1, 'a', 0, 1), ...assign(2, 'b', 0, 1, 2)], [])
   t.same(assign(1, 'b', 1), ['OneOwnerPerGeneration'])
-  stage.joins('b', { generation: 2, answeredMs: 20 })
+  stage.joins('b', { generation: 2, respondedMs: 20 })
   const take = (sentMs: number, generation: number): string[] => {
     stage.tell(invariant => invariant.committed?.(stage.commit(sentMs, sentMs, { generation })))
     return stage.said.splice(0)
@@ -439,39 +439,39 @@ function hidden (base: number, type: number, write: (entries: EntryWriter) => vo
 }
 
 t.test('pending messages that are written again for nothing', async t => {
-  const columns = { due: 1, state: 1, priority: 0, attempts: 0, token: 0, ownId: '' }
-  const carried = Array.from(
+  const columns = { due: 1, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }
+  const relocated = Array.from(
     { length: 3 },
-    (_, i) => hidden(i + 1, ControlType.carried, entries => entries.carried(0, columns, 0))
+    (_, i) => hidden(i + 1, ControlType.relocated, entries => entries.relocated(0, columns, 0))
   )
-  const { stage } = committed([hidden(0, ControlType.put, entries => entries.put(0, columns, 0)), ...carried])
+  const { stage } = committed([hidden(0, ControlType.put, entries => entries.put(0, columns, 0)), ...relocated])
   t.same(stage.said, ['CarryEnds'])
 })
 
 t.test('OneOfEachId', async t => {
-  const told = (more: object): string[] => {
+  const observed = (more: object): string[] => {
     const stage = new Stage()
-    const put = (id: number, isKnown: boolean, askedMs: number): void =>
+    const put = (id: number, isKnown: boolean, requestedMs: number): void =>
       stage.tell(invariant =>
-        invariant.ownJobStored?.({ place: 'p', ownId: 'a x', id, isKnown, askedMs, atMs: askedMs + 5 })
+        invariant.ownJobStored?.({ place: 'p', ownId: 'a x', id, isKnown, requestedMs, atMs: requestedMs + 5 })
       )
     put(1, false, 10)
     put(1, true, 20)
     stage.tell(invariant =>
-      invariant.jobDeleted?.({ place: 'p', id: 1, token: 7, isDone: true, askedMs: 30, atMs: 40, ...more })
+      invariant.jobDeleted?.({ place: 'p', id: 1, token: 7, isDone: true, requestedMs: 30, atMs: 40, ...more })
     )
     put(2, false, 32)
     put(2, true, 50)
     stage.tell(invariant =>
-      invariant.jobDeleted?.({ place: 'p', id: 2, token: 8, isDone: true, askedMs: 60, atMs: 70 })
+      invariant.jobDeleted?.({ place: 'p', id: 2, token: 8, isDone: true, requestedMs: 60, atMs: 70 })
     )
     stage.tell(invariant => invariant.jobsEnded?.({ place: 'p' }))
     return stage.said.filter(name => name === 'OneOfEachId')
   }
-  t.same(told({}), [])
-  t.same(told({ atMs: 15 }), ['OneOfEachId'], 'the second put was told of a job that was deleted before')
+  t.same(observed({}), [])
+  t.same(observed({ atMs: 15 }), ['OneOfEachId'], 'the second put was told of a job that was deleted before')
   t.same(
-    told({ askedMs: 39 }),
+    observed({ requestedMs: 39 }),
     ['OneOfEachId'],
     'nobody had asked for the end of the first one when the second was put'
   )

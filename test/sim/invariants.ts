@@ -3,7 +3,7 @@ import { AbortedNeverRead } from './invariants/aborted-never-read.ts'
 import { AcknowledgedCommitStays } from './invariants/acknowledged-commit-stays.ts'
 import { AcknowledgedIsCommitted } from './invariants/acknowledged-is-committed.ts'
 import { BodyThere } from './invariants/body-there.ts'
-import { CarryEnds } from './invariants/carry-ends.ts'
+import { RelocationEnds } from './invariants/carry-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
 import { CommittedNeverLost } from './invariants/committed-never-lost.ts'
 import { DeliveredInOrder } from './invariants/delivered-in-order.ts'
@@ -38,12 +38,12 @@ import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
 import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
 import { SpaceBounded } from './invariants/space-bounded.ts'
-import { StableEndNeverFalls } from './invariants/stable-end-never-falls.ts'
+import { LastStableOffsetNeverFalls } from './invariants/stable-end-never-falls.ts'
 import { StoppedForReason } from './invariants/stopped-for-reason.ts'
 import { StoredOnce } from './invariants/stored-once.ts'
 import { TermsAgree } from './invariants/terms-agree.ts'
 import { TimeoutKept } from './invariants/timeout-kept.ts'
-import { TruthfulAnswer } from './invariants/truthful-answer.ts'
+import { TruthfulResponse } from './invariants/truthful-answer.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 
@@ -71,10 +71,10 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SameRows(violate),
     new SavedRows(violate),
     new BodyThere(violate),
-    new CarryEnds(violate),
+    new RelocationEnds(violate),
     new NeverEarly(violate, promises),
     new StoredOnce(violate),
-    new TruthfulAnswer(violate),
+    new TruthfulResponse(violate),
     new DeliveredOnce(violate),
     new FirstDecisionStands(violate),
     new OneEntryInFlight(violate),
@@ -88,7 +88,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SameTransactions(violate, promises),
     new AbortedNeverRead(violate),
     new IdentityGivenOnce(violate),
-    new StableEndNeverFalls(violate),
+    new LastStableOffsetNeverFalls(violate),
     new StoppedForReason(violate),
     new TimeoutKept(violate, promises),
     new SnapshotsKeepUp(violate, promises),

@@ -14,7 +14,7 @@ export interface OwnJobStored {
   readonly ownId: string
   readonly id: number
   readonly isKnown: boolean
-  readonly askedMs: number
+  readonly requestedMs: number
   readonly atMs: number
 }
 
@@ -26,7 +26,7 @@ export interface JobHeld {
   readonly worker: string
   readonly text: string
   /** When it was asked for: its time cannot have begun before. */
-  readonly askedMs: number
+  readonly requestedMs: number
   readonly fromMs: number
   /** Its TTR by the fastest clock. */
   readonly ttrMs: number
@@ -38,7 +38,7 @@ export interface JobHeld {
 export interface TubePaused {
   readonly tube: string
   readonly pauseMs: number
-  readonly askedMs: number
+  readonly requestedMs: number
 }
 
 /** The job was to be deleted by who had it. */
@@ -48,7 +48,7 @@ export interface JobDeleted {
   readonly token: number
   /** Undefined: nobody knows. */
   readonly isDone: boolean | undefined
-  readonly askedMs: number
+  readonly requestedMs: number
   readonly atMs: number
 }
 

@@ -3,7 +3,7 @@
 /** Turns that one event may lead to; more means that they lead to each other without end. */
 const turnsMax = 10_000
 
-export class Life {
+export class Incarnation {
   /** Number of the broker, from 1 on. */
   readonly broker: number
   /** Counts the runs of the broker, from 1 on. */

@@ -70,21 +70,21 @@ export class Nemesis {
 
   /** Plans everything. */
   unleash (options: NemesisOptions): void {
-    const { world, brokers, chance, kinds, count, withinMs, faultMsMax } = options
+    const { world, brokers, random, kinds, count, withinMs, faultMsMax } = options
     const lossless = kinds.filter(({ losesUnsynced, once }) => losesUnsynced !== true && once !== true)
     let lossesLeft = options.lossesMax
     for (let i = 0; i < count; i++) {
       // Each kind once at least, if there are enough.
-      let kind = kinds[i < kinds.length ? i : Math.floor(chance.next() * kinds.length)]!
-      if (kind.once === true && i >= kinds.length) kind = lossless[Math.floor(chance.next() * lossless.length)]!
+      let kind = kinds[i < kinds.length ? i : Math.floor(random.next() * kinds.length)]!
+      if (kind.once === true && i >= kinds.length) kind = lossless[Math.floor(random.next() * lossless.length)]!
       // More losses than are allowed become faults of another kind.
       if (kind.losesUnsynced === true && lossesLeft-- <= 0) {
-        kind = lossless[Math.floor(chance.next() * lossless.length)]!
+        kind = lossless[Math.floor(random.next() * lossless.length)]!
       }
-      const broker = brokers[Math.floor(chance.next() * brokers.length)]!
-      const lastsMs = Math.min(kind.lastsMs, faultMsMax) * chance.next() ** 2
-      world.plan((withinMs - lastsMs) * chance.next(), 'fault', undefined, () => {
-        world.plan(lastsMs, 'fault-over', undefined, this.strike(options, kind, broker, chance.next()))
+      const broker = brokers[Math.floor(random.next() * brokers.length)]!
+      const lastsMs = Math.min(kind.lastsMs, faultMsMax) * random.next() ** 2
+      world.plan((withinMs - lastsMs) * random.next(), 'fault', undefined, () => {
+        world.plan(lastsMs, 'fault-over', undefined, this.strike(options, kind, broker, random.next()))
       })
     }
   }

@@ -3,7 +3,7 @@
  * partition may be one-way. What a cut way holds back arrives late, or never: then the connection ends, and a new one comes.
  */
 import type { HostPort } from '../../src/base/address.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import type {
   CloseReason,
   FrameConnection,
@@ -13,7 +13,7 @@ import type {
   TransportListener
 } from '../../src/net/peers/transport.ts'
 import { Arena } from './arena.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 import type { World } from './world.ts'
 
 /** A connection whose way is cut for so long, or up to twice as long, is given up by who sends. */
@@ -33,13 +33,13 @@ export interface Weather {
 
 /** A broker as the others reach it: at host `b<number>`. */
 interface Listening {
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly accept: (connection: FrameConnection) => FrameHandler
 }
 
 export class PeerNetwork {
   readonly world: World
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly weather: Weather
   readonly arena = new Arena()
   readonly #cut = new Map<number, number>()
@@ -50,14 +50,14 @@ export class PeerNetwork {
 
   constructor (world: World, weather: Weather) {
     this.world = world
-    this.chance = world.chance('peer-network')
+    this.random = world.random('peer-network')
     this.weather = weather
   }
 
-  transport (life: Life): Transport {
+  transport (incarnation: Incarnation): Transport {
     return {
-      listen: async (at, accept) => this.#listen(life, at, accept),
-      connect: (to, handler) => new Line(this, life, numberOf(to), handler).dialer
+      listen: async (at, accept) => this.#listen(incarnation, at, accept),
+      connect: (to, handler) => new Line(this, incarnation, numberOf(to), handler).dialer
     }
   }
 
@@ -94,7 +94,7 @@ export class PeerNetwork {
 
   listeningAt (broker: number): Listening | undefined {
     const listening = this.#listening.get(broker)
-    return listening?.life.alive === true ? listening : undefined
+    return listening?.incarnation.alive === true ? listening : undefined
   }
 
   add (line: Line): void {
@@ -105,22 +105,26 @@ export class PeerNetwork {
     this.#open.delete(line)
   }
 
-  /** @param told  the other side's kernel hears of it; else it finds out by writing to somebody new */
-  lifeOver (life: Life, told: boolean): void {
-    if (this.#listening.get(life.broker)?.life === life) this.#listening.delete(life.broker)
-    for (const line of this.#open) line.lifeOver(life, told)
+  /** @param isAnnounced  the other side's kernel hears of it; else it finds out by writing to somebody new */
+  incarnationEnded (incarnation: Incarnation, isAnnounced: boolean): void {
+    if (this.#listening.get(incarnation.broker)?.incarnation === incarnation) this.#listening.delete(incarnation.broker)
+    for (const line of this.#open) line.incarnationEnded(incarnation, isAnnounced)
   }
 
-  #listen (life: Life, at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): TransportListener {
-    const listening = { life, accept }
-    if (this.listeningAt(life.broker) !== undefined) {
-      throw Object.assign(new Error(`EADDRINUSE: b${life.broker}:${at.port}`), { code: 'EADDRINUSE' })
+  #listen (
+    incarnation: Incarnation,
+    at: ListenAt,
+    accept: (connection: FrameConnection) => FrameHandler
+  ): TransportListener {
+    const listening = { incarnation, accept }
+    if (this.listeningAt(incarnation.broker) !== undefined) {
+      throw Object.assign(new Error(`EADDRINUSE: b${incarnation.broker}:${at.port}`), { code: 'EADDRINUSE' })
     }
-    this.#listening.set(life.broker, listening)
+    this.#listening.set(incarnation.broker, listening)
     return {
       port: at.port,
       close: async () => {
-        if (this.#listening.get(life.broker) === listening) this.#listening.delete(life.broker)
+        if (this.#listening.get(incarnation.broker) === listening) this.#listening.delete(incarnation.broker)
       }
     }
   }
@@ -137,22 +141,22 @@ class Line {
   readonly to: number
   acceptor: End | undefined
 
-  constructor (net: PeerNetwork, life: Life, to: number, handler: FrameHandler) {
+  constructor (net: PeerNetwork, incarnation: Incarnation, to: number, handler: FrameHandler) {
     this.net = net
     this.to = to
-    this.dialer = new End(this, life, to, handler)
+    this.dialer = new End(this, incarnation, to, handler)
     net.add(this)
     net.world.plan(this.latency(), 'peer-connect', undefined, () => this.#connect())
   }
 
   latency (): number {
-    return this.net.weather.latencyMs * (1 + this.net.chance.next())
+    return this.net.weather.latencyMs * (1 + this.net.random.next())
   }
 
   #connect (): void {
     const { net, dialer, to } = this
-    const from = dialer.life.broker
-    if (dialer.closed || !dialer.life.alive) return net.forget(this)
+    const from = dialer.incarnation.broker
+    if (dialer.closed || !dialer.incarnation.alive) return net.forget(this)
     // Silence: whoever dials gives up by itself.
     if (net.isCut(from, to) || net.isCut(to, from)) return
     const listening = net.listeningAt(to)
@@ -160,10 +164,10 @@ class Line {
       net.forget(this)
       return dialer.lose({ text: 'ECONNREFUSED', refused: true, malformed: false })
     }
-    net.world.plan(0, 'peer-accept', listening.life, () => {
-      const acceptor = this.acceptor = new End(this, listening.life, from, undefined)
+    net.world.plan(0, 'peer-accept', listening.incarnation, () => {
+      const acceptor = this.acceptor = new End(this, listening.incarnation, from, undefined)
       acceptor.handler = listening.accept(acceptor)
-      net.world.plan(this.latency(), 'peer-opened', dialer.life, () => {
+      net.world.plan(this.latency(), 'peer-opened', dialer.incarnation, () => {
         if (!dialer.closed) dialer.handler!.opened()
       })
     })
@@ -176,24 +180,24 @@ class Line {
   /** One end is gone: the other one hears of it when its kernel does, behind what was sent before. */
   ended (end: End): void {
     this.net.forget(this)
-    this.#tell(this.otherOf(end), end.life.broker, end.leavesMs)
+    this.#tell(this.otherOf(end), end.incarnation.broker, end.leavesMs)
   }
 
   #tell (other: End | undefined, from: number, delayMs: number): void {
     if (other === undefined) return
     this.net.world.plan(delayMs + this.latency(), 'peer-closed', undefined, () => {
       if (other.closed) return
-      const to = other.life.broker
+      const to = other.incarnation.broker
       if (this.net.isCut(from, to)) this.net.whenMended(from, to, () => this.#tell(other, from, 0))
       else other.lose({ text: 'closed by the other side', refused: false, malformed: false })
     })
   }
 
-  lifeOver (life: Life, told: boolean): void {
+  incarnationEnded (incarnation: Incarnation, isAnnounced: boolean): void {
     for (const end of [this.dialer, this.acceptor]) {
-      if (end === undefined || end.life !== life || end.closed) continue
+      if (end === undefined || end.incarnation !== incarnation || end.closed) continue
       end.closed = true
-      if (told) this.ended(end)
+      if (isAnnounced) this.ended(end)
     }
   }
 }
@@ -204,16 +208,16 @@ class End implements FrameConnection {
   closed = false
   handler: FrameHandler | undefined
   readonly remote: string
-  readonly life: Life
+  readonly incarnation: Incarnation
   readonly #line: Line
   /** Number of the broker on the other side. */
   readonly #other: number
   #lastAtMs = 0
   #isStuck = false
 
-  constructor (line: Line, life: Life, other: number, handler: FrameHandler | undefined) {
+  constructor (line: Line, incarnation: Incarnation, other: number, handler: FrameHandler | undefined) {
     this.#line = line
-    this.life = life
+    this.incarnation = incarnation
     this.#other = other
     this.handler = handler
     this.remote = `b${other}`
@@ -243,10 +247,10 @@ class End implements FrameConnection {
       const end = frameEnd(bytes, at)
       const frame = bytes.subarray(at, end)
       at = end
-      const chance = net.chance.next()
-      if (chance < loses) continue
-      if (chance < loses + doubles) this.#send(frame)
-      if (chance > 1 - delays) this.#plan(frame, this.#line.latency() * (1 + 20 * net.chance.next()))
+      const random = net.random.next()
+      if (random < loses) continue
+      if (random < loses + doubles) this.#send(frame)
+      if (random > 1 - delays) this.#plan(frame, this.#line.latency() * (1 + 20 * net.random.next()))
       else this.#send(frame)
     }
   }
@@ -264,7 +268,7 @@ class End implements FrameConnection {
     this.#line.net.world.plan(
       delayMs,
       'frames',
-      other?.life.alive === true ? other.life : undefined,
+      other?.incarnation.alive === true ? other.incarnation : undefined,
       () => this.#arrive(frames)
     )
   }
@@ -273,7 +277,7 @@ class End implements FrameConnection {
     const other = this.#line.otherOf(this)
     if (other === undefined) return
     const { net } = this.#line
-    if (net.isCut(this.life.broker, this.#other)) return this.#stuck(frames)
+    if (net.isCut(this.incarnation.broker, this.#other)) return this.#stuck(frames)
     if (other.closed) return this.#unknown()
     this.#isStuck = false
     for (let at = 0; at < frames.length && !other.closed;) {
@@ -289,19 +293,21 @@ class End implements FrameConnection {
     const { net } = this.#line
     if (net.listeningAt(this.#other) === undefined) return
     net.world.plan(this.#line.latency(), 'peer-reset', undefined, () => {
-      if (!net.isCut(this.#other, this.life.broker)) this.lose({ text: 'ECONNRESET', refused: false, malformed: false })
+      if (!net.isCut(this.#other, this.incarnation.broker)) {
+        this.lose({ text: 'ECONNRESET', refused: false, malformed: false })
+      }
     })
   }
 
   /** It waits, as TCP sends again and again; in the end the sender loses patience, unless the way is whole before that. */
   #stuck (frames: Uint8Array): void {
     const { net } = this.#line
-    net.whenMended(this.life.broker, this.#other, () => {
+    net.whenMended(this.incarnation.broker, this.#other, () => {
       if (!this.closed) this.#send(frames)
     })
     if (this.#isStuck) return
     this.#isStuck = true
-    net.world.plan(givenUpMs * (1 + net.chance.next()), 'peer-patience', undefined, () => {
+    net.world.plan(givenUpMs * (1 + net.random.next()), 'peer-patience', undefined, () => {
       if (!this.#isStuck || this.closed) return
       this.lose({ text: 'ETIMEDOUT', refused: false, malformed: false })
       this.#line.ended(this)
@@ -322,7 +328,7 @@ class End implements FrameConnection {
   lose (why: CloseReason): void {
     if (this.closed) return
     this.closed = true
-    this.#line.net.world.plan(0, 'peer-lost', this.life, () => this.handler?.closed(why))
+    this.#line.net.world.plan(0, 'peer-lost', this.incarnation, () => this.handler?.closed(why))
   }
 }
 

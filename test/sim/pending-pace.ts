@@ -1,6 +1,6 @@
 /** How fast partitions with pending messages live: a run lasts a minute, and has a few hundred messages. */
-import { foldLimits } from '../../src/actors/pending/log-fold.ts'
-import { roomLimits } from '../../src/actors/pending/room.ts'
+import { replayLimits } from '../../src/actors/pending/log-fold.ts'
+import { spaceLimits } from '../../src/actors/pending/room.ts'
 import { windowLimits } from '../../src/actors/pending/write-window.ts'
 import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
@@ -23,8 +23,8 @@ export function pacePending (world: World, { delays, jobs, ages }: Shape): () =>
   if (shape === undefined) return () => {}
   return undoAll(
     // What happens once in many megabytes happens now and then.
-    adjust(foldLimits, { fileEveryBytes: 1024, fileTimes: 0, unsavedBytesMax: ages ? 1 : 1024 }),
-    adjust(roomLimits, { floorBytesMin: delays?.floorBytes ?? floorBytesDefault }),
+    adjust(replayLimits, { fileEveryBytes: 1024, fileTimes: 0, unsavedBytesMax: ages ? 1 : 1024 }),
+    adjust(spaceLimits, { floorBytesMin: delays?.floorBytes ?? floorBytesDefault }),
     adjust(shrinkLimits, { keptSizeMax: 64, stepMoves: 2 }),
     slowBodies(world, shape.bodiesMs),
     slowRows(world, shape.bodiesMs),
@@ -48,9 +48,9 @@ function crowd (): () => void {
 /** The wheel cannot take an entry back, so its owners must bear hearing of a row twice, also in one turn. */
 function repeatRows (world: World): () => void {
   const { insert } = TimingWheel.prototype
-  const chance = world.chance('wheel')
+  const random = world.random('wheel')
   TimingWheel.prototype.insert = function (owner, item, due) {
-    if (item !== lookItem && chance.next() < repeatedShare) insert.call(this, owner, item, due)
+    if (item !== lookItem && random.next() < repeatedShare) insert.call(this, owner, item, due)
     return insert.call(this, owner, item, due)
   }
   return () => {
@@ -62,11 +62,11 @@ function repeatRows (world: World): () => void {
 function slowBodies (world: World, bodiesMs: number): () => void {
   if (bodiesMs === 0) return () => {}
   const { readPieces } = SegmentReader.prototype
-  const chance = world.chance('bodies')
+  const random = world.random('bodies')
   SegmentReader.prototype.readPieces = function (directory, plan, pieces, done) {
-    const { life } = world
+    const { incarnation } = world
     readPieces.call(this, directory, plan, pieces, bytes => {
-      world.plan(2 * bodiesMs * chance.next(), 'bodies', life, () => done(bytes))
+      world.plan(2 * bodiesMs * random.next(), 'bodies', incarnation, () => done(bytes))
     })
   }
   return () => {
@@ -80,7 +80,7 @@ function slowRows (world: World, readMs: number): () => void {
   const { newestRows } = Log.prototype
   Log.prototype.newestRows = async function () {
     await new Promise<void>(resolve => {
-      world.plan(readMs, 'rows', world.life, resolve)
+      world.plan(readMs, 'rows', world.incarnation, resolve)
     })
     return await newestRows.call(this)
   }

@@ -84,7 +84,7 @@ export class PlainRows {
       const { type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which } = one
       const row = this.rows.get(id)
       this.#counted?.({ ...one, entry, row })
-      if (type === ControlType.put || type === ControlType.carried) {
+      if (type === ControlType.put || type === ControlType.relocated) {
         this.rows.set(id, { due, state, priority, attempts, token, ownId, tube, bodyBytes })
       } else if (type !== ControlType.change) this.rows.delete(id)
       else if (row !== undefined) {
@@ -99,14 +99,14 @@ export class PlainRows {
 }
 
 export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
-  const { ownId, priority, attempts, token } = rows.rare(row)
+  const { idempotencyKey, priority, attempts, token } = rows.rare(row)
   return {
     due: rows.due(row),
     state: rows.state(row),
     priority,
     attempts,
     token,
-    ownId,
+    ownId: idempotencyKey,
     tube: rows.jobs?.tube(row) ?? '',
     bodyBytes: rows.bodyBytes(row)
   }
@@ -147,8 +147,8 @@ export function readEntries (entry: Entry, base: number): readonly Written[] {
   const cursor = new EntryCursor()
   cursor.open(hiddenTypeOf(hidden, 0), hidden, hiddenValueAt(hidden, 0), base)
   while (cursor.next()) {
-    const { type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which } = cursor
-    entries.push({ type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which })
+    const { type, id, due, state, priority, attempts, token, idempotencyKey, tube, bodyBytes, which } = cursor
+    entries.push({ type, id, due, state, priority, attempts, token, ownId: idempotencyKey, tube, bodyBytes, which })
   }
   return entries
 }

@@ -16,7 +16,7 @@ t.setTimeout(400_000)
 
 const numbers = [1, 2, 3]
 const startMsMax = 120_000
-const lookMs = 10_000
+const checkIntervalMs = 10_000
 
 class Cluster {
   readonly world = new World(1)
@@ -33,7 +33,7 @@ class Cluster {
     const { receive } = Replica.prototype
     const cluster = this
     Replica.prototype.receive = function (message, out) {
-      cluster.replicas.set(cluster.world.life!.broker, this)
+      cluster.replicas.set(cluster.world.incarnation!.broker, this)
       if (message.kind === 'raft-in') cluster.received.push(message.message)
       return receive.call(this, message, out)
     }
@@ -73,7 +73,7 @@ class Cluster {
     }
     const since = world.nowMs
     const leads = (): boolean => this.replicas.get(leader)!.role === 'leader'
-    world.run(since + lookMs, () => !leads())
+    world.run(since + checkIntervalMs, () => !leads())
     return leads() ? Infinity : world.nowMs - since
   }
 
@@ -84,17 +84,17 @@ class Cluster {
     const away = brokers.find(({ number }) => number !== leader)!
     away.kill()
     const client = new SimClient({ name: 'client', world, net: clients, servers: [server], topic: '' })
-    let answers = 0
+    let responses = 0
     for (let i = 0; i < 30; i++) {
       client.call(server, createTopics, 7, {
         topics: [{ name: `topic-${i}`, numPartitions: 10, replicationFactor: 1 }],
         timeoutMs: 1
-      }, () => answers++)
+      }, () => responses++)
     }
-    world.run(world.nowMs + lookMs, () => answers === 30)
+    world.run(world.nowMs + checkIntervalMs, () => responses === 30)
     this.received.length = 0
     away.start()
-    world.run(world.nowMs + lookMs)
+    world.run(world.nowMs + checkIntervalMs)
     return Math.max(
       ...this.received.map(message =>
         message.kind === 'append-entries' ? message.batches.reduce((sum, { length }) => sum + length, 0) : 0
@@ -104,11 +104,11 @@ class Cluster {
 }
 
 t.test('replication', async t => {
-  const run = async <T>(config: Partial<BrokerConfig>, look: (cluster: Cluster) => T): Promise<T> =>
+  const run = async <T>(config: Partial<BrokerConfig>, check: (cluster: Cluster) => T): Promise<T> =>
     await fromLoop(() => {
       const cluster = new Cluster(config)
       try {
-        return look(cluster.start())
+        return check(cluster.start())
       } finally {
         cluster.end()
       }
@@ -122,9 +122,9 @@ t.test('replication', async t => {
   )
   const alone = async (config: Partial<BrokerConfig>): Promise<number> =>
     await run(config, cluster => cluster.leadsAlone())
-  const usual = await alone({})
-  t.ok(usual < Infinity, 'a leader without a majority steps down')
-  t.ok(await alone({ raftElectionRtt: 40 }) > usual, 'later with a longer election timeout')
+  const defaultValue = await alone({})
+  t.ok(defaultValue < Infinity, 'a leader without a majority steps down')
+  t.ok(await alone({ raftElectionRtt: 40 }) > defaultValue, 'later with a longer election timeout')
   t.equal(await alone({ raftCheckQuorum: false }), Infinity)
   t.ok(
     await run({ performanceMaxBatchBytes: 1024 }, cluster => cluster.catchesUp()) <= 1024,

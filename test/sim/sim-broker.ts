@@ -6,7 +6,7 @@ import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
 import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
@@ -32,7 +32,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { ClientNetwork, ServerSocket } from './client-network.ts'
 import { DiskFaults } from './disk-faults.ts'
-import { Life } from './life.ts'
+import { Incarnation } from './life.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { simLogger } from './sim-logger.ts'
 import type { World } from './world.ts'
@@ -74,16 +74,16 @@ export class SimBroker {
   readonly clock: BrokerClock
   readonly faults: DiskFaults
   disk: FaultyDisk
-  life: Life | undefined
+  incarnation: Incarnation | undefined
   accept: ((handle: unknown, remote: string) => void) | undefined
   runtime: LocalRuntime | undefined
   readonly #world: World
   readonly #clients: ClientNetwork
   readonly #peers: PeerNetwork
   readonly #config: BrokerConfig
-  readonly #chance: Chance
+  readonly #random: RandomSource
   #directory: DataDirectory | undefined
-  #lives = 0
+  #incarnations = 0
   #boots = 1
 
   constructor ({ number, world, clients, peers, founders, config, diskMs, hasDate }: SimBrokerOptions) {
@@ -99,32 +99,32 @@ export class SimBroker {
       bindPort: clientPort,
       ...founders.length === 0 ? {} : { raftAddr: raftAddress(number), discoveryEndpoints: founders.map(raftAddress) }
     })
-    this.#chance = world.chance(`broker-${number}`)
-    const startMs = 1000 + Math.floor(this.#chance.next() * 1e6)
+    this.#random = world.random(`broker-${number}`)
+    const startMs = 1000 + Math.floor(this.#random.next() * 1e6)
     this.clock = new BrokerClock(world, startMs, hasDate)
     this.faults = new DiskFaults(world, number, diskMs)
     this.disk = this.#adopt(new FaultyDisk({
-      chance: world.chance(`disk-${number}`),
+      random: world.random(`disk-${number}`),
       schedule: (delayMs, work) => {
-        world.plan(delayMs, 'disk', this.life, work)
+        world.plan(delayMs, 'disk', this.incarnation, work)
       },
       wallMs: () => this.clock.wallMs()
     }))
   }
 
   get runs (): boolean {
-    return this.life !== undefined
+    return this.incarnation !== undefined
   }
 
   // ---- what happens to it
 
   start (): void {
-    if (this.life !== undefined) return
-    const life = this.life = new Life(this.number, ++this.#lives)
-    this.#world.note('start', this.number, () => `run ${life.number}`)
-    this.#world.plan(bootMs * (1 + this.#chance.next()), 'boot', life, () => {
-      this.#begin(life).catch((error: unknown) => {
-        if (!life.alive) return
+    if (this.incarnation !== undefined) return
+    const incarnation = this.incarnation = new Incarnation(this.number, ++this.#incarnations)
+    this.#world.note('start', this.number, () => `run ${incarnation.number}`)
+    this.#world.plan(bootMs * (1 + this.#random.next()), 'boot', incarnation, () => {
+      this.#begin(incarnation).catch((error: unknown) => {
+        if (!incarnation.alive) return
         this.#world.note('start-failed', this.number, () => String((error as Error).stack ?? error))
         this.kill()
         this.#world.plan(startAgainMs, 'start-again', undefined, () => this.start())
@@ -147,10 +147,10 @@ export class SimBroker {
 
   /** As by SIGTERM. `stopped` is called when the process has ended by itself. */
   stop (stopped: () => void): void {
-    const { life, runtime } = this
-    if (life === undefined || runtime === undefined) return stopped()
+    const { incarnation, runtime } = this
+    if (incarnation === undefined || runtime === undefined) return stopped()
     const end = (): void => {
-      if (!life.alive) return
+      if (!incarnation.alive) return
       this.kill()
       stopped()
     }
@@ -158,11 +158,11 @@ export class SimBroker {
   }
 
   pause (): void {
-    if (this.life !== undefined) this.life.paused = true
+    if (this.incarnation !== undefined) this.incarnation.paused = true
   }
 
   goOn (): void {
-    if (this.life?.paused === true) this.#world.goOn(this.life)
+    if (this.incarnation?.paused === true) this.#world.goOn(this.incarnation)
   }
 
   /** Somebody removes the folder of one of its partitions while it does not run: at one moment, however slow the disk is otherwise. */
@@ -173,7 +173,7 @@ export class SimBroker {
     disk.delayMs = () => 0
     const remove = async (): Promise<void> => {
       const folders = (await disk.list(topics)).filter(name => partitionFolder.test(name) && name === (chosen ?? name))
-      const folder = folders[Math.floor(this.#chance.next() * folders.length)]
+      const folder = folders[Math.floor(this.#random.next() * folders.length)]
       if (folder === undefined) return
       this.#world.note('folder-removed', this.number, () => folder)
       await disk.removeFolder(`${topics}/${folder}`)
@@ -194,16 +194,16 @@ export class SimBroker {
 
   // ---- a run
 
-  #end (told: boolean): void {
-    const { life } = this
-    if (life === undefined) return
-    life.alive = false
-    this.life = undefined
+  #end (observed: boolean): void {
+    const { incarnation } = this
+    if (incarnation === undefined) return
+    incarnation.alive = false
+    this.incarnation = undefined
     this.accept = undefined
     this.runtime = undefined
-    this.#clients.lifeOver(life, told)
-    this.#peers.lifeOver(life, told)
-    this.#world.note('end', this.number, () => `run ${life.number}`)
+    this.#clients.incarnationEnded(incarnation, observed)
+    this.#peers.incarnationEnded(incarnation, observed)
+    this.#world.note('end', this.number, () => `run ${incarnation.number}`)
   }
 
   #adopt (disk: FaultyDisk): FaultyDisk {
@@ -212,33 +212,33 @@ export class SimBroker {
     return disk
   }
 
-  async #begin (life: Life): Promise<void> {
+  async #begin (incarnation: Incarnation): Promise<void> {
     const { disk } = this
     const config = this.#config
-    const chance = this.#chance
+    const random = this.#random
     const { logger } = simLogger(this.#world, this.number)
     const client = { host: config.bindAddr, port: clientPort }
     const directory = this.#directory = await DataDirectory.open({
       path: dataDir,
       disk,
-      chance,
+      random,
       lock: false,
       bootId: `boot-${this.#boots}`
     })
-    const transport = this.#peers.transport(life)
-    const scheduler = this.#scheduler(life)
+    const transport = this.#peers.transport(incarnation)
+    const scheduler = this.#scheduler(incarnation)
     const membership = await findMembership({
       config,
       directory,
       calls: new PeerCalls({ transport, scheduler, logger }),
       logger,
       signal: new AbortController().signal,
-      chance,
+      random,
       client,
       features: featureRange,
       sleep: async delayMs =>
         await new Promise(resolve => {
-          this.#later(life, delayMs, () => resolve(undefined))
+          this.#later(incarnation, delayMs, () => resolve(undefined))
         }),
       clock: scheduler.clock
     })
@@ -256,10 +256,10 @@ export class SimBroker {
       membership,
       directoryId: directory.identity.directoryId,
       raftAddress: raft?.address,
-      incarnation: chance.uint32(),
+      incarnation: random.uint32(),
       amnesia: !directory.cleanStop && !directory.sameBoot
     }
-    const ports = this.#ports(life)
+    const ports = this.#ports(incarnation)
     const runtime = await LocalRuntime.start({
       program: reactorProgram(() => ports),
       init,
@@ -280,29 +280,29 @@ export class SimBroker {
       ...raft === undefined ? [] : [place(peersName(0), { type: 'peers', listen: { ...raft.bind, reusePort: false } })],
       place(listenerName(0), { type: 'listener', clients: 'kafka', ...client, reusePort: false })
     ])
-    this.#world.note('runs', this.number, () => `run ${life.number}`)
+    this.#world.note('runs', this.number, () => `run ${incarnation.number}`)
   }
 
-  #scheduler (life: Life): Scheduler {
+  #scheduler (incarnation: Incarnation): Scheduler {
     return {
       clock: this.clock,
-      afterTurn: callback => life.afterTurn(callback),
-      later: (delayMs, callback) => this.#later(life, delayMs, callback)
+      afterTurn: callback => incarnation.afterTurn(callback),
+      later: (delayMs, callback) => this.#later(incarnation, delayMs, callback)
     }
   }
 
-  #ports (life: Life): ReactorPorts {
-    const later = (delayMs: number, callback: () => void): () => void => this.#later(life, delayMs, callback)
+  #ports (incarnation: Incarnation): ReactorPorts {
+    const later = (delayMs: number, callback: () => void): () => void => this.#later(incarnation, delayMs, callback)
     return {
       clock: this.clock,
-      chance: this.#chance,
+      random: this.#random,
       disk: this.disk,
       diskIsShared: false,
       log: simLogger(this.#world, this.number),
-      transport: this.#peers.transport(life),
+      transport: this.#peers.transport(incarnation),
       calls: new PeerCalls({
-        transport: this.#peers.transport(life),
-        scheduler: this.#scheduler(life),
+        transport: this.#peers.transport(incarnation),
+        scheduler: this.#scheduler(incarnation),
         logger: simLogger(this.#world, this.number).logger
       }),
       sockets: {
@@ -311,14 +311,14 @@ export class SimBroker {
           socket.readInto(read)
           return socket
         },
-        afterTurn: callback => life.afterTurn(callback),
+        afterTurn: callback => incarnation.afterTurn(callback),
         later
       },
       listen: async ({ accept }) => {
         this.accept = accept
         return {
           close: () => {
-            if (this.life === life) this.accept = undefined
+            if (this.incarnation === incarnation) this.accept = undefined
           }
         }
       },
@@ -343,8 +343,8 @@ export class SimBroker {
     }
   }
 
-  #later (life: Life, delayMs: number, callback: () => void): () => void {
-    const planned = this.#world.plan(this.clock.worldMs(delayMs), 'timer', life, callback)
+  #later (incarnation: Incarnation, delayMs: number, callback: () => void): () => void {
+    const planned = this.#world.plan(this.clock.worldMs(delayMs), 'timer', incarnation, callback)
     return () => {
       planned.work = undefined
     }

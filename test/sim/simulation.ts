@@ -21,7 +21,7 @@ import { Producer } from './clients/producer.ts'
 import { LastReader } from './clients/last-reader.ts'
 import { Pruner } from './clients/pruner.ts'
 import { SimClient } from './clients/sim-client.ts'
-import { SlotAsker } from './clients/slot-asker.ts'
+import { SlotClient } from './clients/slot-asker.ts'
 import { Transactions } from './clients/transactions.ts'
 import { ClientNetwork } from './client-network.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
@@ -71,7 +71,7 @@ const endMs = 60_000
 /** Time for a disk to do the work that has queued behind a delayed operation. */
 const diskCatchUpMs = 500
 const deliveryMs = 15_000
-const slotAskersCount = 3
+const slotClientsCount = 3
 const slotPauseMs = 500
 
 export class Simulation {
@@ -122,7 +122,7 @@ export class Simulation {
 
   /** @throws Violation */
   run (): Outcome {
-    const takeOut = this.#mutation?.plant()
+    const takeOut = this.#mutation?.inject()
     const restorePace = pace(this.world, this.shape)
     this.#watch.begin()
     try {
@@ -211,7 +211,7 @@ export class Simulation {
   #haveFaults (): void {
     const { world, shape, brokers } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
-    const field = { world, brokers, clients: this.#clients, peers: this.#peers, chance: world.chance('nemesis') }
+    const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({ ...field, kinds, count, withinMs, faultMsMax, lossesMax })
@@ -430,9 +430,9 @@ export class Simulation {
     const pruners = shape.prunePauseMs === Infinity
       ? []
       : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs, shape.deduplicated)]
-    const slotAskers = Array.from(
-      { length: shape.ordered ? slotAskersCount : 0 },
-      (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what))
+    const slotClients = Array.from(
+      { length: shape.ordered ? slotClientsCount : 0 },
+      (_, i) => new SlotClient(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what))
     )
     const prunerAdmin = new Admin(client('pruner-admin', prunedTopic), ledger)
     const pruned = {
@@ -449,7 +449,7 @@ export class Simulation {
       groups,
       transactions,
       start: () => {
-        for (const one of [...producers, ...consumers, ...operators, ...slotAskers]) one.start()
+        for (const one of [...producers, ...consumers, ...operators, ...slotClients]) one.start()
         groups?.start()
         delays?.start()
         transactions?.start()
@@ -466,19 +466,19 @@ export class Simulation {
       takesWrites: () =>
         probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false,
       stop: () => {
-        for (const one of [...producers, ...consumers, ...pruners, ...slotAskers]) one.stop()
+        for (const one of [...producers, ...consumers, ...pruners, ...slotClients]) one.stop()
         groups?.stop()
         delays?.stop()
         transactions?.stop()
         jobs?.stop()
       },
       idle: () =>
-        producers.every(producer => producer.underWay === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
+        producers.every(producer => producer.inFlight === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
         transactions?.areIdle !== false,
       readAll: () => {
         last = new LastReader({ client: client('last'), ledger, keys, onBatch })
         last.start()
-        for (const pruner of pruners) pruner.look()
+        for (const pruner of pruners) pruner.check()
         groups?.readAll()
         delays?.readAll()
         transactions?.readAll()

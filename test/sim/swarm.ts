@@ -2,7 +2,7 @@
 import type { BrokerConfig } from '../../src/base/config/config.ts'
 import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
 import { pendingLevel } from '../../src/base/domain/pending-level.ts'
-import type { Chance } from '../../src/base/prng.ts'
+import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { Weather } from './peer-network.ts'
@@ -31,7 +31,7 @@ export interface DelaysShape {
   /** Whether each of them is idempotent. */
   readonly producers: readonly boolean[]
   /** Clients that ask for messages, cancel them and give them other times. */
-  readonly askers: number
+  readonly requesters: number
   /** Between two requests of a client, about. */
   readonly pauseMs: number
   /** What it takes to read the messages of a delivery, about. */
@@ -76,7 +76,7 @@ export interface TransactionsShape {
   /** The highest epoch that a producer gets before it needs a new id. */
   readonly epochMax: number
   /** How many questions a coordinator may have open to those who need markers. */
-  readonly questionsMax: number
+  readonly requestsMax: number
   /** Longest time that a transaction may be open. */
   readonly timeoutMs: number
   /** Between two changes of instances, about. */
@@ -185,22 +185,22 @@ const deduplicatedShare = 0.15
 const orderedShare = 0.7
 
 export function shapeOf (world: World): Shape {
-  const deduplicated = world.chance('deduplicated').next() < deduplicatedShare
+  const deduplicated = world.random('deduplicated').next() < deduplicatedShare
   const features = {
     deduplicated,
-    ordered: deduplicated && world.chance('ordered').next() < orderedShare,
-    groups: drawGroups(world.chance('groups')),
-    delays: drawDelays(world.chance('delays')),
-    jobs: drawJobs(world.chance('jobs')),
-    transactions: drawTransactions(world.chance('transaction'))
+    ordered: deduplicated && world.random('ordered').next() < orderedShare,
+    groups: drawGroups(world.random('groups')),
+    delays: drawDelays(world.random('delays')),
+    jobs: drawJobs(world.random('jobs')),
+    transactions: drawTransactions(world.random('transaction'))
   }
-  const schedule = world.chance('schedule').next() < longShare ? longSchedule : shortSchedule
+  const schedule = world.random('schedule').next() < longShare ? longSchedule : shortSchedule
   return {
-    ...lookIntoCorners(drawShape(world.chance('shape'), schedule), world.chance('corners')),
+    ...lookIntoCorners(drawShape(world.random('shape'), schedule), world.random('corners')),
     ...features,
-    level: drawLevel(world.chance('level'), lowestLevelOf(features)),
-    ages: world.chance('ages').next() < agesShare,
-    internalPartitions: world.chance('internal-partitions').next() < allPartitionsShare ? 16 : 2
+    level: drawLevel(world.random('level'), lowestLevelOf(features)),
+    ages: world.random('ages').next() < agesShare,
+    internalPartitions: world.random('internal-partitions').next() < allPartitionsShare ? 16 : 2
   }
 }
 
@@ -214,19 +214,19 @@ function lowestLevelOf ({ deduplicated, groups, delays, jobs, transactions }: Fe
 }
 
 /** The level before the newest is drawn most often: every cluster works at it during an upgrade. */
-function drawLevel (chance: Chance, lowest: number): number {
-  if (chance.next() >= anyLevelShare) return newestLevel
-  return Math.max(lowest, newestLevel - 1 - Math.floor(chance.next() ** 2 * (newestLevel - firstFeatureLevel)))
+function drawLevel (random: RandomSource, lowest: number): number {
+  if (random.next() >= anyLevelShare) return newestLevel
+  return Math.max(lowest, newestLevel - 1 - Math.floor(random.next() ** 2 * (newestLevel - firstFeatureLevel)))
 }
 
 /** From a chance of its own: what a seed without groups does, it did before there were any. */
-function drawGroups (chance: Chance): GroupsShape | undefined {
-  if (chance.next() >= groupsShare) return undefined
+function drawGroups (random: RandomSource): GroupsShape | undefined {
+  if (random.next() >= groupsShare) return undefined
   return {
-    groups: 1 + Math.floor(chance.next() * 3),
-    members: 2 + Math.floor(chance.next() * 2),
-    pauseMs: 150 + 500 * chance.next(),
-    restless: chance.next() < 0.5
+    groups: 1 + Math.floor(random.next() * 3),
+    members: 2 + Math.floor(random.next() * 2),
+    pauseMs: 150 + 500 * random.next(),
+    restless: random.next() < 0.5
   }
 }
 
@@ -238,59 +238,59 @@ const retentions = [
 ]
 
 /** From a chance of its own too. */
-function drawDelays (chance: Chance): DelaysShape | undefined {
-  if (chance.next() >= delaysShare) return undefined
-  const partitions = 1 + Math.floor(chance.next() * 2)
+function drawDelays (random: RandomSource): DelaysShape | undefined {
+  if (random.next() >= delaysShare) return undefined
+  const partitions = 1 + Math.floor(random.next() * 2)
   return {
     partitions,
-    producers: Array.from({ length: partitions + Math.floor(chance.next() * 2) }, () => chance.next() < 0.75),
-    askers: 1 + Math.floor(chance.next() * 2),
-    pauseMs: 200 + 600 * chance.next(),
-    bodiesMs: [0, 30, 300][Math.floor(chance.next() * 3)]!,
-    wheelRepeats: chance.next() < 0.5,
-    crowded: chance.next() < 0.5,
-    floorBytes: chance.next() < 0.7 ? 2048 : 256 << 10,
-    halfChecksMax: chance.next() < 0.5 ? 1 : 15,
-    retention: retentions[Math.floor(chance.next() * retentions.length)]
+    producers: Array.from({ length: partitions + Math.floor(random.next() * 2) }, () => random.next() < 0.75),
+    requesters: 1 + Math.floor(random.next() * 2),
+    pauseMs: 200 + 600 * random.next(),
+    bodiesMs: [0, 30, 300][Math.floor(random.next() * 3)]!,
+    wheelRepeats: random.next() < 0.5,
+    crowded: random.next() < 0.5,
+    floorBytes: random.next() < 0.7 ? 2048 : 256 << 10,
+    halfChecksMax: random.next() < 0.5 ? 1 : 15,
+    retention: retentions[Math.floor(random.next() * retentions.length)]
   }
 }
 
 /** And from another one. */
-function drawJobs (chance: Chance): JobsShape | undefined {
-  if (chance.next() >= jobsShare) return undefined
+function drawJobs (random: RandomSource): JobsShape | undefined {
+  if (random.next() >= jobsShare) return undefined
   return {
-    putters: 1 + Math.floor(chance.next() * 2),
-    workers: 2 + Math.floor(chance.next() * 3),
-    ttrMsMax: chance.next() < 0.5 ? 2000 : 9000,
-    pauseMs: 100 + 500 * chance.next(),
-    bodiesMs: [0, 30, 300][Math.floor(chance.next() * 3)]!
+    putters: 1 + Math.floor(random.next() * 2),
+    workers: 2 + Math.floor(random.next() * 3),
+    ttrMsMax: random.next() < 0.5 ? 2000 : 9000,
+    pauseMs: 100 + 500 * random.next(),
+    bodiesMs: [0, 30, 300][Math.floor(random.next() * 3)]!
   }
 }
 
-function drawTransactions (chance: Chance): TransactionsShape | undefined {
-  if (chance.next() >= transactionsShare) return undefined
+function drawTransactions (random: RandomSource): TransactionsShape | undefined {
+  if (random.next() >= transactionsShare) return undefined
   return {
-    partitions: 1 + Math.floor(chance.next() * 3),
-    ids: 1 + Math.floor(chance.next() * 3),
-    plainProducers: Math.floor(chance.next() * 2),
-    pauseMs: 100 + 400 * chance.next(),
-    batchesMax: 1 + Math.floor(chance.next() * 5),
-    timeoutMs: 2000 + Math.floor(8000 * chance.next()),
-    changePauseMs: 3000 + 7000 * chance.next(),
-    epochMax: [1, 3, 32_766][Math.floor(chance.next() * 3)]!,
-    questionsMax: [4, 1000][Math.floor(chance.next() * 2)]!,
-    copiers: [0, 0, 1, 2, 3][Math.floor(chance.next() * 5)]!,
-    restless: chance.next() < 0.5,
-    absenceMax: chance.next() < 0.7 ? 1.5 : 3,
-    lateShare: chance.next() < 0.5 ? 0 : 0.2
+    partitions: 1 + Math.floor(random.next() * 3),
+    ids: 1 + Math.floor(random.next() * 3),
+    plainProducers: Math.floor(random.next() * 2),
+    pauseMs: 100 + 400 * random.next(),
+    batchesMax: 1 + Math.floor(random.next() * 5),
+    timeoutMs: 2000 + Math.floor(8000 * random.next()),
+    changePauseMs: 3000 + 7000 * random.next(),
+    epochMax: [1, 3, 32_766][Math.floor(random.next() * 3)]!,
+    requestsMax: [4, 1000][Math.floor(random.next() * 2)]!,
+    copiers: [0, 0, 1, 2, 3][Math.floor(random.next() * 5)]!,
+    restless: random.next() < 0.5,
+    absenceMax: random.next() < 0.7 ? 1.5 : 3,
+    lateShare: random.next() < 0.5 ? 0 : 0.2
   }
 }
 
-function drawShape (chance: Chance, schedule: Schedule): BasicShape {
-  const below = (end: number): number => Math.floor(chance.next() * end)
+function drawShape (random: RandomSource, schedule: Schedule): BasicShape {
+  const below = (end: number): number => Math.floor(random.next() * end)
   const between = (from: number, to: number): number => from + below(to - from + 1)
   const pick = <T>(items: readonly T[]): T => items[below(items.length)]!
-  const apart = chance.next() < apartShare
+  const apart = random.next() < apartShare
   const brokers = pick([3, 3, 3, 4, 5])
   const replicas = apart ? 1 : Math.min(brokers, pick([1, 2, 3, 3, 3, 3, 5]))
   const flush = pick(['always', 'always', 'always', 'os', 'interval'] as const)
@@ -298,10 +298,10 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
   const consumers = between(2, 3)
   const { faultsMs, healMs, operationsMin } = schedule
   const pauseMs = (faultsMs + healMs) * (producerCount + consumers) / (1.3 * operationsMin)
-  const kinds = drawFaults(chance, { apart, replicas, flush })
+  const kinds = drawFaults(random, { apart, replicas, flush })
   const changePauseMs = pick([Infinity, 1000, 3000])
-  const checkQuorum = chance.next() < 0.9
-  const clear = chance.next() < 0.7
+  const checkQuorum = random.next() < 0.9
+  const clear = random.next() < 0.7
   const shape = {
     ...schedule,
     snapshotBytesMin: pick([512, 4096, 256 << 10]),
@@ -319,30 +319,30 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
       performanceWriteCacheBytes: 1 << 20,
       performanceReadCacheBytes: 1 << 20,
       autoCreateTopics: false,
-      raftRttMs: chance.next() < 0.1 ? 20 : 50,
+      raftRttMs: random.next() < 0.1 ? 20 : 50,
       raftHeartbeatRtt: pick([2, 2, 4]),
       raftCheckQuorum: checkQuorum,
-      enableFollowerRead: chance.next() < 0.5,
+      enableFollowerRead: random.next() < 0.5,
       performanceMaxBatchBytes: pick([1024, 4096, 1 << 20])
     },
-    insyncMin: chance.next() < 0.5 ? 1 : between(1, replicas),
+    insyncMin: random.next() < 0.5 ? 1 : between(1, replicas),
     clientLatencyMs: pick([0.1, 1, 10]),
     weather: clear
       ? { latencyMs: pick([0.1, 1, 5]), loses: 0, doubles: 0, delays: 0 }
       : {
         latencyMs: pick([0.1, 1, 5]),
-        loses: 0.02 * chance.next(),
-        doubles: 0.02 * chance.next(),
-        delays: 0.05 * chance.next()
+        loses: 0.02 * random.next(),
+        doubles: 0.02 * random.next(),
+        delays: 0.05 * random.next()
       },
     diskMs: pick([0.02, 0.1, 1]),
     faults: kinds,
     faultCount: between(6, 12),
     producers: Array.from({ length: producerCount }, () => {
-      const idempotent = chance.next() < 0.7
+      const idempotent = random.next() < 0.7
       return {
         idempotent,
-        acks: idempotent || chance.next() < 0.8 ? -1 : pick([0, 1]),
+        acks: idempotent || random.next() < 0.8 ? -1 : pick([0, 1]),
         inFlightMax: idempotent ? between(1, 5) : 1,
         pauseMs
       }
@@ -366,8 +366,8 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
  * Some seeds have what a run seldom comes to by itself: cuts at the borders of segments, logs that do not begin at 0, a loss of power soon
  * after syncs have failed. Drawn from a chance of its own, so that all other seeds stay what they are.
  */
-function lookIntoCorners (shape: BasicShape, chance: Chance): BasicShape {
-  if (shape.apart || chance.next() >= cornersShare) return shape
+function lookIntoCorners (shape: BasicShape, random: RandomSource): BasicShape {
+  if (shape.apart || random.next() >= cornersShare) return shape
   // One of three may lose its log, if nobody moves away from the other two meanwhile.
   const mayLoseLog = shape.replicas >= 3 && shape.changePauseMs === Infinity
   const kinds = shape.flush === 'always'
@@ -379,7 +379,7 @@ function lookIntoCorners (shape: BasicShape, chance: Chance): BasicShape {
 
 /** Each seed leaves some kinds out: what always happens together hides what comes of the one alone. */
 function drawFaults (
-  chance: Chance,
+  random: RandomSource,
   { apart, replicas, flush }: { apart: boolean, replicas: number, flush: string }
 ): FaultKind[] {
   const possible = faultKinds.filter(kind => {
@@ -388,8 +388,8 @@ function drawFaults (
     // What is promised without a sync before each answer: the loss of what one broker of three did not sync.
     return flush === 'always' || kind.losesUnsynced !== true || (kind.losesAllUnsynced !== true && replicas >= 3)
   })
-  const count = 3 + Math.floor(chance.next() * 4)
-  const shuffled = possible.map(kind => ({ kind, at: chance.next() })).sort((a, b) => a.at - b.at).map(({ kind }) =>
+  const count = 3 + Math.floor(random.next() * 4)
+  const shuffled = possible.map(kind => ({ kind, at: random.next() })).sort((a, b) => a.at - b.at).map(({ kind }) =>
     kind
   )
   // The second loss would be left out where only one is allowed: of three kinds there must be three left.

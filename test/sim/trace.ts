@@ -22,9 +22,9 @@ export class Trace {
     this.#fromTick = fromTick
   }
 
-  event ({ at, name, life }: Planned): void {
+  event ({ at, name, incarnation }: Planned): void {
     if (at < this.#fromTick) return
-    this.line(at, life?.broker ?? 0, name, life === undefined ? '' : this.statusOf(life.broker))
+    this.line(at, incarnation?.broker ?? 0, name, incarnation === undefined ? '' : this.statusOf(incarnation.broker))
   }
 
   /** @param broker  0: none */

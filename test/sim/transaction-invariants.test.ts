@@ -37,9 +37,9 @@ t.test('committed readers see what is not committed', async t => {
   t.same(new Stage().tell(read(transaction('asked')), read(transaction('committed'))), [])
   t.same(new Stage().tell(read(transaction())), ['AbortedNeverRead'])
   t.same(new Stage().tell(read(transaction('aborted'))), ['AbortedNeverRead'])
-  const asked = transaction('asked')
+  const requested = transaction('asked')
   t.same(
-    new Stage().tell(read(asked), decided(asked, false)),
+    new Stage().tell(read(requested), decided(requested, false)),
     ['AbortedNeverRead'],
     'it was read, and is said to be aborted then'
   )
@@ -68,8 +68,8 @@ t.test('a producer that is stopped for nothing', async t => {
 })
 
 t.test('a stable end that falls', async t => {
-  const seen = (term: number, stableEnd: number) => (invariant: Invariant) => {
-    invariant.stableEndSeen?.({ reader: 'a', place: 'p', term, stableEnd })
+  const seen = (term: number, lastStableOffset: number) => (invariant: Invariant) => {
+    invariant.lastStableOffsetSeen?.({ reader: 'a', place: 'p', term, lastStableOffset })
   }
   const stage = new Stage()
   t.same(stage.tell(seen(1, 5), seen(1, 6), seen(2, 3)), [], 'another leader may know less')

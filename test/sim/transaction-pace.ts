@@ -8,10 +8,10 @@ import { adjust, undoAll } from './undo.ts'
 /** @returns how to take that back */
 export function paceTransactions (shape: TransactionsShape | undefined): () => void {
   if (shape === undefined) return () => {}
-  const { epochMax, questionsMax } = shape
+  const { epochMax, requestsMax } = shape
   return undoAll(
     adjust(filingPace, { rangesMax: 3 }),
     adjust(transactionConfigDefaults, { epochMax }),
-    adjust(endingLimits, { questionsMax, retriesMax: questionsMax / 4 })
+    adjust(endingLimits, { requestsMax, retriesMax: requestsMax / 4 })
   )
 }

@@ -34,9 +34,9 @@ export interface ProducerStopped {
 }
 
 /** How far readers of committed messages may read, as one leader says it in one term. */
-export interface StableEndSeen {
+export interface LastStableOffsetSeen {
   readonly reader: string
   readonly place: string
   readonly term: number
-  readonly stableEnd: number
+  readonly lastStableOffset: number
 }

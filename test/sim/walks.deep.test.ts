@@ -1,13 +1,13 @@
 /** Random walks of parts of a broker. WALK=log SEED=42 runs one and shows what it says. */
 import t from 'tap'
 import { testSeeds } from '../seeds.ts'
-import { type WalkName, walks } from './walks/all.ts'
+import { type ModelTestName, modelTests } from './walks/all.ts'
 
 // A busy machine is no failure.
 t.setTimeout(400_000)
 
 /** As many as take some seconds of processor time. */
-const counts: Readonly<Record<WalkName, number>> = {
+const counts: Readonly<Record<ModelTestName, number>> = {
   log: 120,
   producers: 200,
   transactions: 300,
@@ -20,12 +20,12 @@ const counts: Readonly<Record<WalkName, number>> = {
   deletions: 20
 }
 
-for (const [name, walk] of Object.entries(walks)) {
+for (const [name, model] of Object.entries(modelTests)) {
   t.test(`${name} walk`, { skip: (process.env.WALK ?? name) !== name }, async t => {
     const one = Number(process.env.SEED ?? 0)
-    const seeds = one > 0 ? [one] : testSeeds(counts[name as WalkName])
+    const seeds = one > 0 ? [one] : testSeeds(counts[name as ModelTestName])
     for (const seed of seeds) {
-      const problem = await walk(seed)
+      const problem = await model(seed)
       if (problem !== undefined) return t.fail(`WALK=${name} SEED=${seed}: ${problem}`)
     }
     t.pass(`${seeds.length} from ${seeds[0]} on`)

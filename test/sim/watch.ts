@@ -49,7 +49,7 @@ export class Watch {
   readonly #brokers: readonly SimBroker[]
   readonly #apart: boolean
   readonly #invariants: readonly Invariant[]
-  readonly #told: Listeners
+  readonly #observed: Listeners
   readonly #groups = new Map<string, GroupView>()
   readonly #byLog = new WeakMap<Log, ReplicaView>()
   readonly #replicas = new WeakMap<ReplicaView, Replica>()
@@ -77,15 +77,17 @@ export class Watch {
       metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
       snapshotBytesMin: shape.snapshotBytesMin
     })
-    this.#told = listenersOf(this.#invariants)
+    this.#observed = listenersOf(this.#invariants)
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
-      if (group !== undefined) { for (const invariant of this.#told.acknowledged) invariant.acknowledged(group, batch) }
+      if (group !== undefined) {
+        for (const invariant of this.#observed.acknowledged) invariant.acknowledged(group, batch)
+      }
     }
     this.onBatch = (topicId, partition, baseOffset, crc) => {
       this.#kept.add(topicId)
       const group = this.#byKey.get(`${topicId}-${partition}`)
-      if (group !== undefined) { for (const invariant of this.#told.read) invariant.read(group, baseOffset, crc) }
+      if (group !== undefined) { for (const invariant of this.#observed.read) invariant.read(group, baseOffset, crc) }
     }
   }
 
@@ -193,20 +195,20 @@ export class Watch {
       const broker = this.#brokers.find(broker => broker.disk === disk)?.number
       if (broker === undefined) return store
       brokerOf.set(store, broker)
-      for (const invariant of this.#told.votesFound) invariant.votesFound(broker, group => store.get(group))
+      for (const invariant of this.#observed.votesFound) invariant.votesFound(broker, group => store.get(group))
       return store
     }
     HardStateStore.prototype.save = function (group, state, saved) {
       const broker = brokerOf.get(this)
       save.call(this, group, state, error => {
         if (error === undefined && broker !== undefined) {
-          for (const invariant of watch.#told.voteSaved) invariant.voteSaved(broker, group, state)
+          for (const invariant of watch.#observed.voteSaved) invariant.voteSaved(broker, group, state)
         }
         saved(error)
       })
     }
     const { push } = Mailbox.prototype
-    const { queued } = this.#told
+    const { queued } = this.#observed
     Mailbox.prototype.push = function (item) {
       const fits = push.call(this, item)
       for (let i = 0; i < queued.length; i++) queued[i]!.queued(this.count, fits)
@@ -224,12 +226,12 @@ export class Watch {
             return new Uint8Array(0) // it was removed
           }
         }
-        for (const invariant of this.#told.folded) invariant.folded(view.group, view, store, read)
+        for (const invariant of this.#observed.folded) invariant.folded(view.group, view, store, read)
       },
       rowsSaved: (log, end, bytes) => {
         const view = this.#byLog.get(log)
         if (view !== undefined) {
-          for (const invariant of this.#told.rowsSaved) invariant.rowsSaved(view.group, view, end, bytes)
+          for (const invariant of this.#observed.rowsSaved) invariant.rowsSaved(view.group, view, end, bytes)
         }
       }
     })
@@ -253,7 +255,7 @@ export class Watch {
   finish (): void {
     for (const { number, runtime } of this.#brokers) {
       if (runtime === undefined) continue
-      for (const invariant of this.#told.idle) invariant.idle(number, runtime.system.stats())
+      for (const invariant of this.#observed.idle) invariant.idle(number, runtime.system.stats())
       for (const { replicas } of this.#groups.values()) {
         const view = replicas.get(number)
         const replica = view === undefined ? undefined : this.#replicas.get(view)
@@ -276,11 +278,13 @@ export class Watch {
     for (const group of this.#groups.values()) {
       for (const view of group.replicas.values()) {
         const replica = this.#replicas.get(view)
-        if (replica === undefined || group.isMetadata || view.life !== this.#brokers[view.broker - 1]!.life) continue
+        if (
+          replica === undefined || group.isMetadata || view.incarnation !== this.#brokers[view.broker - 1]!.incarnation
+        ) continue
         const isCoordinator = replica.state.appliedEnd !== undefined
         if (isCoordinator !== (which === 'coordinators')) continue
         const stateBytes = isCoordinator ? replica.snapshot().length : undefined
-        for (const invariant of this.#told.rested) invariant.rested(group, view, stateBytes)
+        for (const invariant of this.#observed.rested) invariant.rested(group, view, stateBytes)
       }
     }
   }
@@ -293,7 +297,7 @@ export class Watch {
     const group = this.#groups.get(this.#nameOf(broker, path))
     if (group === undefined) return
     if (!this.#apart && this.#kept.has(path.slice(path.lastIndexOf('/') + 1, path.lastIndexOf('-')))) {
-      for (const invariant of this.#told.removed) invariant.removed(group, broker.number)
+      for (const invariant of this.#observed.removed) invariant.removed(group, broker.number)
     }
     group.replicas.delete(broker.number)
   }
@@ -301,7 +305,7 @@ export class Watch {
   /** While its broker does not run, it is not the broker that removes a folder. */
   #lost (disk: FaultyDisk, path: string): void {
     const broker = this.#brokers.find(broker => broker.disk === disk)
-    if (broker === undefined || broker.life !== undefined) return
+    if (broker === undefined || broker.incarnation !== undefined) return
     const view = this.#groups.get(this.#nameOf(broker, path))?.replicas.get(broker.number)
     if (view !== undefined) view.isGone = true
   }
@@ -313,7 +317,7 @@ export class Watch {
 
   #opened (log: Log, disk: unknown, snapshot: Uint8Array | undefined): void {
     const broker = this.#brokers.find(broker => broker.disk === disk)
-    if (broker === undefined || broker.life === undefined) return
+    if (broker === undefined || broker.incarnation === undefined) return
     const name = this.#nameOf(broker, log.directory)
     let group = this.#groups.get(name)
     if (group === undefined) {
@@ -322,7 +326,7 @@ export class Watch {
     }
     const before = group.replicas.get(broker.number)
     const view = new ReplicaView(group, broker.number, log)
-    view.life = broker.life
+    view.incarnation = broker.incarnation
     for (const segment of log.segments) {
       const bytes = broker.disk.peek(segmentPath(log.directory, segment.base, 'log'))
       for (let at = 0; at < segment.writtenSize; at += batchBytesOf(bytes, at)) {
@@ -340,21 +344,21 @@ export class Watch {
     }
     group.replicas.set(broker.number, view)
     this.#byLog.set(log, view)
-    for (const invariant of this.#told.opened) invariant.opened(group, view, before)
+    for (const invariant of this.#observed.opened) invariant.opened(group, view, before)
     if (snapshot !== undefined) {
-      for (const invariant of this.#told.restored) {
+      for (const invariant of this.#observed.restored) {
         invariant.restored(group, view, snapshot)
       }
     }
     for (const entry of view.entries) {
-      for (const invariant of this.#told.appended) invariant.appended(group, view, entry)
+      for (const invariant of this.#observed.appended) invariant.appended(group, view, entry)
     }
   }
 
   #appended (view: ReplicaView, entry: Entry): void {
     view.truncateTo(entry.base)
     view.add(entry)
-    for (const invariant of this.#told.appended) invariant.appended(view.group, view, entry)
+    for (const invariant of this.#observed.appended) invariant.appended(view.group, view, entry)
   }
 
   #cuts (log: Log, from: number): void {
@@ -373,7 +377,7 @@ export class Watch {
     if (view === undefined) return
     if (message.kind === 'timeout-now') view.group.transferred = true
     if (message.kind === 'reset-log') {
-      for (const invariant of this.#told.reset) invariant.reset(view.group, view.broker, message.state)
+      for (const invariant of this.#observed.reset) invariant.reset(view.group, view.broker, message.state)
     }
     this.#world.tell(
       'raft',
@@ -408,19 +412,19 @@ export class Watch {
     const { role, term, highWatermark, durableEnd } = view
     if (replica.log.logEndOffset < view.logEnd) this.#cut.add(view)
     view.take(replica)
-    for (const invariant of this.#told.moved) {
+    for (const invariant of this.#observed.moved) {
       invariant.moved(view.group, view, { role, term, highWatermark, durableEnd, configurations: before })
     }
     const takesLead = view.role === 'leader' && role !== 'leader'
     if (takesLead) view.group.transferred = false
     // What was cut off is out of the state, too, as soon as the log takes something again.
-    if (takesLead || (replica.log.refusal === undefined && this.#cut.delete(view))) this.#tellState(view, replica)
+    if (takesLead || (replica.log.rejection === undefined && this.#cut.delete(view))) this.#tellState(view, replica)
   }
 
   #tellState (view: ReplicaView, { state }: Replica): void {
     if (!view.entries.some(({ isTransactional }) => isTransactional)) return
     const snapshot = state.snapshot()
-    for (const invariant of this.#told.stateSeen) invariant.stateSeen(view.group, view, snapshot)
+    for (const invariant of this.#observed.stateSeen) invariant.stateSeen(view.group, view, snapshot)
   }
 }
 

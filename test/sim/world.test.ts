@@ -1,6 +1,6 @@
 import t from 'tap'
 import { BrokerClock } from './broker-clock.ts'
-import { Life } from './life.ts'
+import { Incarnation } from './life.ts'
 import { fromLoop, settlePromises } from './microtasks.ts'
 import { Violation, World } from './world.ts'
 
@@ -22,23 +22,23 @@ t.test('promises settle within an event', async t => {
 t.test('nothing happens to a run that is over; what a paused one missed happens when it goes on, in order', async t => {
   await fromLoop(() => {
     const world = new World(1)
-    const life = new Life(1, 1)
+    const incarnation = new Incarnation(1, 1)
     const seen: string[] = []
     const plan = (ms: number, name: string): void => {
-      world.plan(ms, name, life, () => seen.push(`${name} at ${world.nowMs}`))
+      world.plan(ms, name, incarnation, () => seen.push(`${name} at ${world.nowMs}`))
     }
     plan(1, 'a')
     plan(2, 'b')
     plan(3, 'c')
     plan(20, 'd')
     world.run(1)
-    life.paused = true
+    incarnation.paused = true
     world.run(10)
     t.same(seen, ['a at 1'])
-    world.goOn(life)
+    world.goOn(incarnation)
     world.run(15)
     t.same(seen, ['a at 1', 'b at 10', 'c at 10'])
-    life.alive = false
+    incarnation.alive = false
     world.run(30)
     t.equal(seen.length, 3)
     t.equal(world.nowMs, 30)
@@ -48,17 +48,17 @@ t.test('nothing happens to a run that is over; what a paused one missed happens 
 t.test('a turn ends after its event, and so do those that it leads to', async t => {
   await fromLoop(() => {
     const world = new World(1)
-    const life = new Life(1, 1)
+    const incarnation = new Incarnation(1, 1)
     const seen: string[] = []
-    world.plan(1, 'x', life, () => {
-      life.afterTurn(() => {
+    world.plan(1, 'x', incarnation, () => {
+      incarnation.afterTurn(() => {
         seen.push('turn')
-        life.afterTurn(() => seen.push('next'))
+        incarnation.afterTurn(() => seen.push('next'))
         Promise.resolve().then(() => seen.push('promise'), () => {})
       })
       seen.push('event')
     })
-    world.plan(1, 'y', life, () => seen.push('other'))
+    world.plan(1, 'y', incarnation, () => seen.push('other'))
     world.run(2)
     t.same(seen, ['event', 'turn', 'promise', 'next', 'other'])
   })
@@ -89,8 +89,8 @@ t.test('a timer of a clock that goes wrong is never early by that clock', async 
 
 t.test("streams of chance are each their own, and the seed's", async t => {
   const draw = (seed: number, name: string): number[] => {
-    const chance = new World(seed).chance(name)
-    return [chance.next(), chance.next()]
+    const random = new World(seed).random(name)
+    return [random.next(), random.next()]
   }
   t.same(draw(1, 'a'), draw(1, 'a'))
   t.notSame(draw(1, 'a'), draw(1, 'b'))

@@ -4,13 +4,13 @@
  * ```
  *   queue -> event -> the broker's code runs -> promises settle -> its turn ends -> promises settle -> next event
  * ```
- * Nothing but the seed decides what happens: all chance comes from {@link World.chance}, and whoever draws has a stream
+ * Nothing but the seed decides what happens: all chance comes from {@link World.random}, and whoever draws has a stream
  * of his own, so that one more draw here changes nothing there.
  */
-import { type Chance, seededChance } from '../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { Digest, hashOf } from './digest.ts'
 import { EventQueue, Planned } from './event-queue.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 import { settlePromises } from './microtasks.ts'
 import type { Trace } from './trace.ts'
 
@@ -37,12 +37,12 @@ export class World {
   now = 0
   events = 0
   /** The run that the present event happens to. */
-  life: Life | undefined
+  incarnation: Incarnation | undefined
   readonly digest = new Digest()
   readonly #queue = new EventQueue()
   readonly #trace: Trace | undefined
   /** What waits for paused runs. */
-  readonly #held = new Map<Life, Planned[]>()
+  readonly #held = new Map<Incarnation, Planned[]>()
   /** How often each note was made, by broker. */
   readonly #notes = new Map<string, number[]>()
   #order = 0
@@ -59,13 +59,13 @@ export class World {
   }
 
   /** A stream of numbers of one's own. */
-  chance (name: string): Chance {
-    return seededChance((Math.imul(this.seed, 0x9e3779b1) ^ hashOf(name)) | 0)
+  random (name: string): RandomSource {
+    return seededRandom((Math.imul(this.seed, 0x9e3779b1) ^ hashOf(name)) | 0)
   }
 
   /** Plans `work` for `delayMs` from now; a delay that is no whole number of microseconds is made longer. */
-  plan (delayMs: number, name: string, life: Life | undefined, work: () => void): Planned {
-    const event = new Planned(this.now + Math.ceil(delayMs * 1000), this.#order++, name, life, work)
+  plan (delayMs: number, name: string, incarnation: Incarnation | undefined, work: () => void): Planned {
+    const event = new Planned(this.now + Math.ceil(delayMs * 1000), this.#order++, name, incarnation, work)
     this.#queue.push(event)
     return event
   }
@@ -100,11 +100,11 @@ export class World {
   }
 
   /** A run that was paused goes on: what it missed happens to it now, in the order of its times. */
-  goOn (life: Life): void {
-    life.paused = false
-    const held = this.#held.get(life) ?? []
-    this.#held.delete(life)
-    for (const { name, work } of held) if (work !== undefined) this.plan(0, name, life, work)
+  goOn (incarnation: Incarnation): void {
+    incarnation.paused = false
+    const held = this.#held.get(incarnation) ?? []
+    this.#held.delete(incarnation)
+    for (const { name, work } of held) if (work !== undefined) this.plan(0, name, incarnation, work)
   }
 
   /**
@@ -123,27 +123,27 @@ export class World {
   }
 
   #step (event: Planned): void {
-    const { life, work } = event
+    const { incarnation, work } = event
     if (work === undefined) return
-    if (life !== undefined) {
-      if (!life.alive) return
-      if (life.paused) return this.#hold(life, event)
+    if (incarnation !== undefined) {
+      if (!incarnation.alive) return
+      if (incarnation.paused) return this.#hold(incarnation, event)
     }
     this.now = event.at
     if (++this.events > eventsMax) throw new Error(`more than ${eventsMax} events`)
     this.digest.add(event.at)
     this.digest.addText(event.name)
-    this.digest.add(life === undefined ? 0 : life.broker)
-    this.life = life
+    this.digest.add(incarnation === undefined ? 0 : incarnation.broker)
+    this.incarnation = incarnation
     work()
     settlePromises()
-    if (life !== undefined && life.hasTurns) life.endTurns(settlePromises)
+    if (incarnation !== undefined && incarnation.hasTurns) incarnation.endTurns(settlePromises)
     this.#trace?.event(event)
   }
 
-  #hold (life: Life, event: Planned): void {
-    const held = this.#held.get(life)
-    if (held === undefined) this.#held.set(life, [event])
+  #hold (incarnation: Incarnation, event: Planned): void {
+    const held = this.#held.get(incarnation)
+    if (held === undefined) this.#held.set(incarnation, [event])
     else held.push(event)
   }
 

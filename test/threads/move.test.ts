@@ -64,12 +64,12 @@ t.test('requests are answered, or refused and sent again, across moves', async t
     window: 8,
     pauses: 0.05,
     retry: true,
-    answers: 0,
+    responses: 0,
     errors: 1,
     undelivered: 2
   }
   await supervisor.place('flood-0', flood, thread(0))
-  await supervisor.place('flood-1', { ...flood, answers: 3, seed: 2 } as FloodSpec, thread(1))
+  await supervisor.place('flood-1', { ...flood, responses: 3, seed: 2 } as FloodSpec, thread(1))
   for (let move = 1; move <= 4; move++) {
     await supervisor.move('echo', thread(move % 2))
     await Promise.all([0, 3].map(async word => await reached(board, word, Atomics.load(board, word) + 200)))

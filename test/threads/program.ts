@@ -1,7 +1,7 @@
 /** What the threads of these tests run: actors that flood, echo, spin and eat memory, and a board on which they say how far they are. */
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId } from '../../src/base/domain/ids.ts'
-import { seededChance, type Chance } from '../../src/base/prng.ts'
+import { seededRandom, type RandomSource } from '../../src/base/prng.ts'
 import type { Actor, Outbox, Reply, Request } from '../../src/runtime/actor.ts'
 import type { MessageCodec } from '../../src/runtime/codec.ts'
 import type { ActorSpec, Program } from '../../src/runtime/program.ts'
@@ -86,7 +86,7 @@ export interface FloodSpec extends ActorSpec {
   /** Requests that cannot be delivered are sent again; otherwise they count as errors. */
   readonly retry: boolean
   /** Board words: counted up for each answer, for each wrong thing, and for each undeliverable request. */
-  readonly answers: number
+  readonly responses: number
   readonly errors: number
   readonly undelivered: number
 }
@@ -95,14 +95,14 @@ export interface FloodSpec extends ActorSpec {
 class Flood implements Actor {
   readonly #spec: FloodSpec
   readonly #board: Int32Array
-  readonly #chance: Chance
+  readonly #random: RandomSource
   #sent = 0
   #expected = 0
 
   constructor (spec: FloodSpec, board: Int32Array) {
     this.#spec = spec
     this.#board = board
-    this.#chance = seededChance(spec.seed)
+    this.#random = seededRandom(spec.seed)
   }
 
   started (out: Outbox): void {
@@ -116,8 +116,8 @@ class Flood implements Actor {
         const { sequence, bytes } = message as Echoed
         if (!spec.retry && sequence !== this.#expected++) post(this.#board, spec.errors)
         if (!isIntact(bytes, sequence)) post(this.#board, spec.errors)
-        post(this.#board, spec.answers)
-        if (this.#chance.next() < spec.pauses) out.timer(this.#chance.next() * 4, { kind: 'go-on' })
+        post(this.#board, spec.responses)
+        if (this.#random.next() < spec.pauses) out.timer(this.#random.next() * 4, { kind: 'go-on' })
         else this.#send(out)
         break
       }
@@ -135,7 +135,7 @@ class Flood implements Actor {
   #send (out: Outbox): void {
     if (this.#sent >= this.#spec.count) return
     const sequence = this.#sent++
-    const length = this.#chance.uint32() % (this.#spec.sizeMax + 1)
+    const length = this.#random.uint32() % (this.#spec.sizeMax + 1)
     const bytes = Buffer.alloc(length, fillOf(sequence, length))
     out.ask<Data>(this.#spec.target, { kind: 'data', sequence, bytes }, 60_000)
   }

@@ -5,7 +5,7 @@ import { Supervisor, type SupervisorOptions } from '../../src/runtime/supervisor
 import { reached, type FloodSpec } from './program.ts'
 
 const thread = (n: number): ThreadIndex => n as ThreadIndex
-const answers = 0
+const responses = 0
 const errors = 1
 const undelivered = 2
 
@@ -35,7 +35,7 @@ const flood = (target: ActorId, more: Partial<FloodSpec> = {}): FloodSpec => ({
   window: 40,
   pauses: 0,
   retry: false,
-  answers,
+  responses,
   errors,
   undelivered,
   ...more
@@ -52,7 +52,7 @@ async function crossTraffic (t: Test, options: Partial<SupervisorOptions>, more:
   await Promise.all([0, 1].map(async n => {
     await supervisor.place(`flood-${n}`, flood(echoes[1 - n]!, { ...more, seed: n + 1 }), thread(n))
   }))
-  await reached(board, answers, 2 * count)
+  await reached(board, responses, 2 * count)
   t.equal(board[errors], 0)
   t.equal(board[undelivered], 0)
   const stats = await supervisor.stats()
@@ -84,6 +84,6 @@ t.test('one thread alone needs no rings', async t => {
   t.teardown(async () => await supervisor.close())
   const echo = await supervisor.place('echo', { type: 'echo' })
   await supervisor.place('flood', flood(echo, { count: 500 }))
-  await reached(board, answers, 500)
+  await reached(board, responses, 500)
   t.equal(board[errors], 0)
 })

@@ -49,7 +49,7 @@ const flood = (target: ActorId, first: number, count: number): FloodSpec => ({
   window: 8,
   pauses: 0.05,
   retry: true,
-  answers: first,
+  responses: first,
   errors: first + 1,
   undelivered: first + 2
 })
@@ -77,8 +77,8 @@ async function breakThread (
     { type: 'poke', target: far, message: { kind: how } } satisfies PokeSpec as never,
     thread(0)
   )
-  const answered = Atomics.load(board, 0)
-  await reached(board, 0, answered + 200)
+  const responded = Atomics.load(board, 0)
+  await reached(board, 0, responded + 200)
   t.pass('the other thread keeps answering')
   await replaced
   await reached(board, 4, Atomics.load(board, 4) + 100)

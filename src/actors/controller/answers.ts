@@ -35,23 +35,23 @@ export type PlainReply =
   NotKnown
 
 /** Answers a request, once. */
-export type Answer = (reply: PlainReply, out: Outbox) => void
+export type Respond = (reply: PlainReply, out: Outbox) => void
 
 export const zeroId = '0'.repeat(32) as TopicId
 
 /** The answer to a request of which nothing is done. */
-export function refusal (request: ActiveRequest, errorCode: number, errorMessage: string): PlainReply {
+export function rejection (request: ActiveRequest, errorCode: number, errorMessage: string): PlainReply {
   const problem = { errorCode, errorMessage }
   switch (request.kind) {
     case 'create-topics':
       return {
         kind: 'topics-created',
-        results: request.topics.map(topic => refusedTopic(topic, errorCode, errorMessage))
+        results: request.topics.map(topic => rejectedTopic(topic, errorCode, errorMessage))
       }
     case 'create-internal-topic':
       return {
         kind: 'topics-created',
-        results: [refusedTopic({ name: request.name, config: {} }, errorCode, errorMessage)]
+        results: [rejectedTopic({ name: request.name, config: {} }, errorCode, errorMessage)]
       }
     case 'delete-topics':
       return { kind: 'topics-deleted', results: request.topics.map(topic => ({ ...topic, ...problem })) }
@@ -125,7 +125,7 @@ export function notKnown ({ kind }: { readonly kind: string }): NotKnown {
   }
 }
 
-export function refusedTopic (
+export function rejectedTopic (
   topic: Pick<TopicRequest, 'name' | 'config'>,
   errorCode: number,
   errorMessage: string

@@ -4,7 +4,7 @@ import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messag
 import type { LeaderElected, PartitionStarted } from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
-import type { JoinAsked } from './rejoin.ts'
+import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'
 import type {
@@ -23,7 +23,7 @@ interface ControllerTick extends Message {
 export const controllerTick: ControllerTick = { kind: 'controller-tick' }
 
 /** What is answered by the active controller. */
-export type Asked = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata>
+export type LeaderRequest = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata>
 
 export type ControllerMessage =
   ControllerRequest |
@@ -41,7 +41,7 @@ export type ControllerMessage =
   CheckTopics |
   NameTopics |
   CreateExpired |
-  JoinAsked |
+  JoinAttempted |
   ShutdownHandoverStep |
   ControllerTick |
   ReplicaMessage

@@ -18,10 +18,17 @@ import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../repli
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
 import { Active } from './active/active.ts'
-import { refusal, type ActiveRequest, type Answer } from './answers.ts'
-import type { BetweenMessage, BrokerBeat, Forward, HandOver, LeadersTold, TakeOverAsked } from './peer-messages.ts'
-import { Rejoin, type JoinAsked } from './rejoin.ts'
-import { controllerTick, type Asked, type ControllerMessage } from './controller-message.ts'
+import { rejection, type ActiveRequest, type Respond } from './answers.ts'
+import type {
+  BetweenMessage,
+  BrokerBeat,
+  Forward,
+  HandOver,
+  LeadersAnnounced,
+  TakeOverRequest
+} from './peer-messages.ts'
+import { Rejoin, type JoinAttempted } from './rejoin.ts'
+import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'
 import { awaitLeaders, Creations } from './creations.ts'
 import { CurrentMetadata } from './current-metadata.ts'
 import { tellDeleted, tellNames } from './group-topics.ts'
@@ -30,7 +37,7 @@ import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
 import { clusterImage } from './image.ts'
-import { LeadersTable, type LeaderWord } from './leaders-table.ts'
+import { LeadersTable, type LeaderReport } from './leaders-table.ts'
 import { LocalReplicas, type RetryPlacement } from './local-replicas.ts'
 import { noActor, type BrokerLeaving, type BrokerRegistration, type SubscribePeers } from './messages.ts'
 import type { PartitionsPlaced } from './placement-messages.ts'
@@ -59,7 +66,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #groupHandover: GroupHandover
   readonly #forwards: Forwards
   readonly #creations = new Creations()
-  readonly #metadata = new CurrentMetadata((request, answer) => this.#request(request, answer), () => this.#publish())
+  readonly #metadata = new CurrentMetadata((request, respond) => this.#request(request, respond), () => this.#publish())
   readonly #shutdownHandover: ShutdownHandover
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
@@ -117,7 +124,7 @@ export class Controller implements Actor<ControllerMessage> {
       threadPorts: threads?.ports
     })
     this.#groupHandover = new GroupHandover({ self, groups: options.groups, state, leaders, replicas })
-    this.#forwards = new Forwards(options.chance.uint32())
+    this.#forwards = new Forwards(options.random.uint32())
     this.#shutdownHandover = new ShutdownHandover({
       self,
       replica,
@@ -131,7 +138,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#host = new StateMachineHost({
       // What is left of deleted topics goes only when the metadata can be read, and may be what fills the disk. But a broker alone first has
       // to write down a feature level at which groups have a log: below it, they would be in memory until its next stop.
-      leadsWithoutRoom: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
+      leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
       replica,
       entries,
       compaction,
@@ -145,8 +152,8 @@ export class Controller implements Actor<ControllerMessage> {
     this.#now = this.#startedAt = now
     const { entries } = this.#options
     const { machine } = entries
-    for (const record of entries.pending()) this.#peers.hint(record)
-    for (const topic of this.#state.topics.values()) this.#met(topic)
+    for (const record of entries.uncommitted()) this.#peers.hint(record)
+    for (const topic of this.#state.topics.values()) this.#onSnapshotTopic(topic)
     this.#replicas.left(machine.held())
     machine.held = () => this.#replicas.held()
     machine.observer = {
@@ -181,7 +188,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#leave(message)
         break
       case 'controller-in':
-        this.#hear(message.from, message.body as BetweenMessage)
+        this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
       case 'member-status':
         this.#linkChanged(message)
@@ -220,10 +227,10 @@ export class Controller implements Actor<ControllerMessage> {
         tellNames(message, this.#state, out)
         break
       case 'read-metadata':
-        this.#metadata.answer(message, out)
+        this.#metadata.respond(message, out)
         break
-      case 'join-asked':
-        this.#joinAsked(message)
+      case 'join-attempted':
+        this.#onJoinAttempted(message)
         break
       case 'shutdown-handover-step':
         this.#shutdownHandover.step(out, now)
@@ -250,7 +257,7 @@ export class Controller implements Actor<ControllerMessage> {
     assertLevel(featureLevel, this.#options.registration)
     for (const topic of before.values()) if (!topics.has(topic.id)) this.#deleted(topic)
     for (const topic of topics.values()) {
-      this.#met(topic)
+      this.#onSnapshotTopic(topic)
       this.#replicas.configured(topic, this.#out)
       this.#publisher.topic(topic.id, this.#out)
     }
@@ -262,7 +269,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (message.kind === 'turn-end') this.#endTurn()
     const event = this.#host.receive(message, this.#out, this.#now)
     if (event === 'cut') {
-      this.#options.note({ refusal: this.#options.replica.log.refusal }, 'the metadata log takes no writes')
+      this.#options.note({ refusal: this.#options.replica.log.rejection }, 'the metadata log takes no writes')
     }
   }
 
@@ -270,7 +277,7 @@ export class Controller implements Actor<ControllerMessage> {
     const out = this.#out
     assertFit(record, this.#options.registration)
     if (topic !== undefined) {
-      this.#leaders.meet(topic.id)
+      this.#leaders.markKnown(topic.id)
       if (config === true) this.#replicas.configured(topic, out)
       else this.#replicas.assigned(topic, partitions ?? [...topic.partitions.keys()], out)
       this.#publisher.topic(topic.id, out)
@@ -280,8 +287,8 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   /** A topic of a snapshot. */
-  #met (topic: TopicState): void {
-    this.#leaders.meet(topic.id)
+  #onSnapshotTopic (topic: TopicState): void {
+    this.#leaders.markKnown(topic.id)
     this.#replicas.assigned(topic, [...topic.partitions.keys()], this.#out)
   }
 
@@ -333,7 +340,7 @@ export class Controller implements Actor<ControllerMessage> {
       host: this.#host,
       peers: () => this.#peers.all(),
       publish: () => this.#publish(),
-      tell: (to, message) => to === options.member ? this.#hear(to, message) : this.#send(to, message)
+      tell: (to, message) => to === options.member ? this.#onPeerMessage(to, message) : this.#send(to, message)
     }, this.#now)
     if (!this.#isClustered) this.#active.finalizeAlone(out)
   }
@@ -350,18 +357,18 @@ export class Controller implements Actor<ControllerMessage> {
   get #mayServe (): boolean {
     if (!this.#isClustered) return this.#active !== undefined && this.#host.isSettled
     if (this.#broker.isReady && !this.#broker.isFenced) return true
-    return this.#now - this.#startedAt >= this.#options.timing.patienceMs && this.#broker.isMember &&
-      !this.#rejoin.isRefused
+    return this.#now - this.#startedAt >= this.#options.timing.controllerWaitMs && this.#broker.isMember &&
+      !this.#rejoin.isRejected
   }
 
   // ---- requests
 
-  #ask ({ replyTo, correlation, ...request }: Asked): void {
+  #ask ({ replyTo, correlation, ...request }: LeaderRequest): void {
     this.#request(request, (reply, out) => out.tell<Reply>(replyTo, { ...reply, correlation }))
   }
 
-  #request (request: ActiveRequest, asked: Answer): void {
-    const answer = awaitLeaders(request, asked, {
+  #request (request: ActiveRequest, respondToClient: Respond): void {
+    const respond = awaitLeaders(request, respondToClient, {
       creations: this.#creations,
       state: this.#state,
       isLed: id => this.#isLed(id),
@@ -369,13 +376,13 @@ export class Controller implements Actor<ControllerMessage> {
       now: () => this.#now
     })
     if (this.#active !== undefined) {
-      this.#active.handle(request, answer, this.#out, this.#now)
+      this.#active.handle(request, respond, this.#out, this.#now)
       return
     }
     if (this.#leader === 0 || this.#leader === this.#options.member) {
-      const reason = request.kind === 'join' ? this.#meet(request.body) : undefined
-      answer(
-        refusal(
+      const reason = request.kind === 'join' ? this.#admitReturningMember(request.body) : undefined
+      respond(
+        rejection(
           request,
           reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE,
           reason ?? 'no active controller is known at this moment'
@@ -384,7 +391,7 @@ export class Controller implements Actor<ControllerMessage> {
       )
       return
     }
-    const forward = this.#forwards.add(request, answer, this.#leader, this.#out, this.#now)
+    const forward = this.#forwards.add(request, respond, this.#leader, this.#out, this.#now)
     if (forward !== undefined) this.#send(this.#leader, forward)
   }
 
@@ -392,20 +399,22 @@ export class Controller implements Actor<ControllerMessage> {
    * A member that looks for its cluster while nobody leads: a leader can be elected only by those that find each other.
    * @returns why it is no member any more
    */
-  #meet ({ directoryId, name, raftHost: host, raftPort: port }: BrokerRegistration): string | undefined {
+  #admitReturningMember (
+    { directoryId, name, raftHost: host, raftPort: port }: BrokerRegistration
+  ): string | undefined {
     const member = memberWith(directoryId, this.#state)
     if (member === undefined) return undefined
     const nodeId = this.#state.nodeOf(member)!
     if (this.#state.isRetired(member)) {
       return `the data folder of ${name} was that of node ${nodeId}, which has another one now or was removed`
     }
-    this.#peers.hear([{ member, nodeId, host, port }], this.#out, this.#now)
+    this.#peers.learn([{ member, nodeId, host, port }], this.#out, this.#now)
     return undefined
   }
 
-  #joinAsked (message: JoinAsked): void {
-    this.#rejoin.asked(message, this.#now)
-    this.#peers.hear(message.peers, this.#out, this.#now)
+  #onJoinAttempted (message: JoinAttempted): void {
+    this.#rejoin.onAttempted(message, this.#now)
+    this.#peers.learn(message.peers, this.#out, this.#now)
   }
 
   #isLed (id: TopicId): boolean {
@@ -430,19 +439,19 @@ export class Controller implements Actor<ControllerMessage> {
     this.#out.tell<ControllerOut>(this.#options.peers[0]!, { kind: 'controller-out', to, body })
   }
 
-  #hear (from: MemberId, body: BetweenMessage): void {
+  #onPeerMessage (from: MemberId, body: BetweenMessage): void {
     switch (body.kind) {
       case 'forward':
         this.#forwarded(from, body)
         break
       case 'forward-answered':
-        this.#forwards.answered(body, this.#options.entries.appliedEnd, this.#out)
+        this.#forwards.onReply(body, this.#options.entries.appliedEnd, this.#out)
         break
       case 'leaders-told':
-        this.#hearLeaders(from, body)
+        this.#onLeadersAnnounced(from, body)
         break
       case 'broker-beat':
-        this.#heard(from, body)
+        this.#onBeat(from, body)
         break
       case 'hand-over':
         this.#handOver(body)
@@ -454,9 +463,9 @@ export class Controller implements Actor<ControllerMessage> {
     }
   }
 
-  #hearLeaders (from: MemberId, { leaders, threadPorts }: LeadersTold): void {
+  #onLeadersAnnounced (from: MemberId, { leaders, threadPorts }: LeadersAnnounced): void {
     // Of its own partitions alone: nobody else knows as well.
-    for (const word of leaders) if (word.leader === from) this.#learn(word)
+    for (const report of leaders) if (report.leader === from) this.#learn(report)
     if (String(threadPorts) === String(this.#threadPorts.get(from))) return
     if (threadPorts === undefined) this.#threadPorts.delete(from)
     else this.#threadPorts.set(from, threadPorts)
@@ -465,16 +474,16 @@ export class Controller implements Actor<ControllerMessage> {
 
   /** Only the active one answers: passed on and on, a request would never end. */
   #forwarded (from: MemberId, { life, number, request }: Forward): void {
-    const asked = request as ActiveRequest
-    if (asked.kind === 'register-broker' && asked.member !== from) return
-    const answer: Answer = reply =>
+    const requested = request as ActiveRequest
+    if (requested.kind === 'register-broker' && requested.member !== from) return
+    const respond: Respond = reply =>
       this.#send(from, { kind: 'forward-answered', life, number, reply, endOffset: this.#options.entries.appliedEnd })
-    if (this.#active !== undefined) this.#active.handle(asked, answer, this.#out, this.#now)
-    else answer(refusal(asked, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
+    if (this.#active !== undefined) this.#active.handle(requested, respond, this.#out, this.#now)
+    else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
   }
 
   /** An earlier folder of a node does not speak for it. */
-  #heard (from: MemberId, beat: BrokerBeat): void {
+  #onBeat (from: MemberId, beat: BrokerBeat): void {
     if (beat.leaving) this.#present.delete(from)
     const nodeId = this.#state.nodeOf(from)
     if (nodeId !== undefined && !this.#state.isRetired(from)) this.#active?.beat(nodeId, beat, this.#out, this.#now)
@@ -486,7 +495,7 @@ export class Controller implements Actor<ControllerMessage> {
     }
   }
 
-  #takeOver ({ partitions }: TakeOverAsked): void {
+  #takeOver ({ partitions }: TakeOverRequest): void {
     for (const { topicId, partition, term } of partitions) {
       this.#tellPartition(topicId, partition, { kind: 'take-lead', term })
     }
@@ -502,7 +511,7 @@ export class Controller implements Actor<ControllerMessage> {
     else this.#present.delete(member)
     const nodeId = this.#state.nodeOf(member)
     if (nodeId !== undefined && !this.#state.isRetired(member)) this.#active?.link(nodeId, up)
-    if (up) this.#gossip.greet(member, this.#out)
+    if (up) this.#gossip.sendAllTo(member, this.#out)
     else this.#forwards.lost(member, this.#out)
     if (up && member === this.#leader) this.#report()
   }
@@ -519,7 +528,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #subscribePeers ({ actor }: SubscribePeers): void {
-    this.#peers.greet(actor, this.#out)
+    this.#peers.sendAllTo(actor, this.#out)
     const placed = [{ group: metadataGroupKey, actor: this.#out.self }, ...this.#replicas.raftGroups()]
     this.#out.tell<RaftGroupsChanged>(actor, { kind: 'raft-groups-changed', placed, removed: [] })
   }
@@ -533,7 +542,7 @@ export class Controller implements Actor<ControllerMessage> {
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
     const { member: self, threads } = this.#options
-    const word: LeaderWord = {
+    const report: LeaderReport = {
       topicId,
       partition,
       term,
@@ -545,7 +554,7 @@ export class Controller implements Actor<ControllerMessage> {
       saidAt: this.#now,
       thread: threads?.threadOf(actor)
     }
-    if (this.#learn(word)) this.#gossip.add(word, this.#out)
+    if (this.#learn(report)) this.#gossip.add(report, this.#out)
     // It has restarted since it was told.
     if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
       this.#tellIntent(topicId, partition)
@@ -557,10 +566,10 @@ export class Controller implements Actor<ControllerMessage> {
     if (topic?.partitions[partition] !== undefined) this.#replicas.tellIntent(topic, partition, this.#out)
   }
 
-  #learn (word: LeaderWord): boolean {
-    if (!this.#leaders.learn(word)) return false
-    this.#publisher.topic(word.topicId, this.#out)
-    this.#active?.leaderChanged(word.topicId, word.partition, this.#out)
+  #learn (report: LeaderReport): boolean {
+    if (!this.#leaders.learn(report)) return false
+    this.#publisher.topic(report.topicId, this.#out)
+    this.#active?.leaderChanged(report.topicId, report.partition, this.#out)
     return true
   }
 
@@ -588,7 +597,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#out.timer(this.#options.timing.beatMs, controllerTick)
     this.#report()
     this.#gossip.refresh(this.#out)
-    this.#groupHandover.look(this.#out, this.#now)
+    this.#groupHandover.check(this.#out, this.#now)
     this.#forwards.expire(this.#now, this.#out)
     this.#peers.expire(this.#out, this.#now)
     this.#rejoin.tick(this.#leader !== 0 && this.#broker.isReady, () => this.#peers.all(), this.#out, this.#now)
@@ -605,6 +614,6 @@ export class Controller implements Actor<ControllerMessage> {
     else if (this.#leader !== 0 && this.#leader !== member) this.#send(this.#leader, beat)
     else return
     this.#replicas.verify()
-    this.#broker.register((registration, answer) => this.#request(registration, answer))
+    this.#broker.register((registration, respond) => this.#request(registration, respond))
   }
 }

@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ActiveRequest, Answer, PlainReply } from './answers.ts'
+import type { ActiveRequest, Respond, PlainReply } from './answers.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CreateExpired } from './messages.ts'
 
@@ -62,18 +62,18 @@ export interface AwaitLeaders {
   readonly now: () => number
 }
 
-/** An answer that waits, where partitions are created, until this broker knows their leaders; any other request's is `answer` itself. */
+/** An answer that waits, where partitions are created, until this broker knows their leaders; any other request's is `respond` itself. */
 export function awaitLeaders (
   request: ActiveRequest,
-  answer: Answer,
+  respond: Respond,
   { creations, state, isLed, startedAt, now }: AwaitLeaders
-): Answer {
-  if (!creates(request)) return answer
+): Respond {
+  if (!creates(request)) return respond
   return (reply, out) => {
     const waiting = new Set(createdBy(reply, state).filter(id => !isLed(id)))
     const waitMs = Math.max(0, startedAt + request.timeoutMs - now())
     creations.add(
-      { waiting, done: (late, out) => answer(late.size === 0 ? reply : lateReply(reply, late), out) },
+      { waiting, done: (late, out) => respond(late.size === 0 ? reply : lateReply(reply, late), out) },
       waitMs,
       out
     )

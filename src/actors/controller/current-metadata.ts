@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ActiveRequest, Answer } from './answers.ts'
+import type { ActiveRequest, Respond } from './answers.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'
 
 /** `known`: the replayed state has all that was committed before the question. False: nobody could say what that is. */
@@ -14,24 +14,24 @@ type Known = (known: boolean, out: Outbox) => void
 const waitingMax = 10_000
 
 export class CurrentMetadata {
-  readonly #ask: (request: ActiveRequest, answer: Answer) => void
+  readonly #ask: (request: ActiveRequest, respond: Respond) => void
   readonly #publish: () => void
-  #isAsked = false
+  #isRequested = false
   #waiting: Known[] = []
 
   /** @param publish  tells the network actors what has been replayed */
-  constructor (ask: (request: ActiveRequest, answer: Answer) => void, publish: () => void) {
+  constructor (ask: (request: ActiveRequest, respond: Respond) => void, publish: () => void) {
     this.#ask = ask
     this.#publish = publish
   }
 
   read (done: Known): void {
     this.#waiting.push(done)
-    if (!this.#isAsked) this.#next()
+    if (!this.#isRequested) this.#next()
   }
 
   /** For a network actor. */
-  answer ({ replyTo, correlation }: ReadMetadata, out: Outbox): void {
+  respond ({ replyTo, correlation }: ReadMetadata, out: Outbox): void {
     const done: Known = (known, out) => {
       this.#publish()
       const errorCode = known ? ErrorCode.NONE : ErrorCode.NOT_CONTROLLER
@@ -44,12 +44,12 @@ export class CurrentMetadata {
   #next (): void {
     const waiting = this.#waiting
     this.#waiting = []
-    this.#isAsked = true
+    this.#isRequested = true
     this.#ask({ kind: 'read-metadata', timeoutMs: 0 }, (reply, out) => {
-      this.#isAsked = false
+      this.#isRequested = false
       const known = reply.kind === 'metadata-read' && reply.errorCode === ErrorCode.NONE
       for (const done of waiting) done(known, out)
-      if (this.#waiting.length > 0 && !this.#isAsked) this.#next()
+      if (this.#waiting.length > 0 && !this.#isRequested) this.#next()
     })
   }
 }

@@ -6,8 +6,8 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { refusal, type ActiveRequest, type Answer, type PlainReply } from './answers.ts'
-import type { Forward, ForwardAnswered } from './peer-messages.ts'
+import { rejection, type ActiveRequest, type Respond, type PlainReply } from './answers.ts'
+import type { Forward, ForwardReply } from './peer-messages.ts'
 
 /** Requests under way to the active controller. */
 const openMax = 10_000
@@ -19,7 +19,7 @@ const longestMs = 120_000
 
 interface Open {
   readonly request: ActiveRequest
-  readonly answer: Answer
+  readonly respond: Respond
   readonly to: MemberId
   readonly deadline: number
   /** The answer, while this broker has not replayed what it tells of. */
@@ -28,12 +28,12 @@ interface Open {
 
 export class Forwards {
   readonly #open = new Map<number, Open>()
-  readonly #life: number
+  readonly #incarnation: number
   #next = 1
 
-  /** @param life  another one for each life of the controller */
-  constructor (life: number) {
-    this.#life = life
+  /** @param incarnation  another one for each life of the controller */
+  constructor (incarnation: number) {
+    this.#incarnation = incarnation
   }
 
   get count (): number {
@@ -41,24 +41,26 @@ export class Forwards {
   }
 
   /** @returns what to send to `to`; undefined when there are too many, which the asker has been told */
-  add (request: ActiveRequest, answer: Answer, to: MemberId, out: Outbox, now: number): Forward | undefined {
+  add (request: ActiveRequest, respond: Respond, to: MemberId, out: Outbox, now: number): Forward | undefined {
     if (this.#open.size >= openMax) {
-      answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'too many requests wait for the controller'), out)
+      respond(rejection(request, ErrorCode.NOT_CONTROLLER, 'too many requests wait for the controller'), out)
       return undefined
     }
     const limitMs = 'timeoutMs' in request ? Math.min(Math.max(0, request.timeoutMs) + graceMs, longestMs) : defaultMs
     const number = this.#next++
-    this.#open.set(number, { request, answer, to, deadline: now + limitMs, reply: undefined })
-    return { kind: 'forward', life: this.#life, number, request }
+    this.#open.set(number, { request, respond, to, deadline: now + limitMs, reply: undefined })
+    return { kind: 'forward', life: this.#incarnation, number, request }
   }
 
   /** One to an earlier life, or to a request that was given up, is dropped. */
-  answered ({ life, number, reply, endOffset }: ForwardAnswered, replayedEnd: Offset, out: Outbox): void {
-    const open = life === this.#life ? this.#open.get(number) : undefined
+  onReply ({ life, number, reply, endOffset }: ForwardReply, replayedEnd: Offset, out: Outbox): void {
+    const open = life === this.#incarnation ? this.#open.get(number) : undefined
     if (open === undefined) return
-    const answer = reply as PlainReply
+    const response = reply as PlainReply
     open.reply = {
-      reply: answer.kind === 'not-known' ? refusal(open.request, answer.errorCode, answer.errorMessage) : answer,
+      reply: response.kind === 'not-known'
+        ? rejection(open.request, response.errorCode, response.errorMessage)
+        : response,
       endOffset
     }
     if (endOffset <= replayedEnd) this.#finish(number, open, open.reply.reply, out)
@@ -80,7 +82,7 @@ export class Forwards {
       this.#finish(
         number,
         open,
-        refusal(
+        rejection(
           open.request,
           ErrorCode.NOT_CONTROLLER,
           'the controller was lost before it answered; it may have done what was asked'
@@ -99,7 +101,7 @@ export class Forwards {
         number,
         open,
         reply ??
-          refusal(
+          rejection(
             open.request,
             ErrorCode.REQUEST_TIMED_OUT,
             'the controller did not answer in time; it may have done what was asked'
@@ -109,8 +111,8 @@ export class Forwards {
     }
   }
 
-  #finish (number: number, { answer }: Open, reply: PlainReply, out: Outbox): void {
+  #finish (number: number, { respond }: Open, reply: PlainReply, out: Outbox): void {
     this.#open.delete(number)
-    answer(reply, out)
+    respond(reply, out)
   }
 }

@@ -4,8 +4,8 @@
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { LeadersTold } from './peer-messages.ts'
-import type { LeadersTable, LeaderWord } from './leaders-table.ts'
+import type { LeadersAnnounced } from './peer-messages.ts'
+import type { LeadersTable, LeaderReport } from './leaders-table.ts'
 import type { ControllerOut } from '../../replica/link-messages.ts'
 
 /** Partitions of one message. */
@@ -20,13 +20,13 @@ export interface GossipOptions {
   /** The links of this actor's thread; undefined: a broker alone. */
   readonly links: ActorId | undefined
   readonly others: () => readonly MemberId[]
-  /** See {@link LeadersTold}. */
+  /** See {@link LeadersAnnounced}. */
   readonly threadPorts?: readonly number[] | undefined
 }
 
 export class Gossip {
   readonly #options: GossipOptions
-  #news = new Map<string, LeaderWord>()
+  #updates = new Map<string, LeaderReport>()
   /** How many of its partitions were said again in this round. */
   #refreshed = 0
 
@@ -35,21 +35,21 @@ export class Gossip {
   }
 
   /** A partition of this broker has a leader, or its group has changed. */
-  add (word: LeaderWord, out: Outbox): void {
+  add (report: LeaderReport, out: Outbox): void {
     if (this.#options.links === undefined) return
-    this.#news.set(`${word.topicId}-${word.partition}`, word)
+    this.#updates.set(`${report.topicId}-${report.partition}`, report)
     out.turnEnd()
   }
 
   flush (out: Outbox): void {
-    if (this.#news.size === 0) return
-    const news = [...this.#news.values()]
-    this.#news = new Map()
-    for (const member of this.#options.others()) this.#tell(member, news, out)
+    if (this.#updates.size === 0) return
+    const updates = [...this.#updates.values()]
+    this.#updates = new Map()
+    for (const member of this.#options.others()) this.#tell(member, updates, out)
   }
 
   /** A broker has come up: it may know nothing. */
-  greet (member: MemberId, out: Outbox): void {
+  sendAllTo (member: MemberId, out: Outbox): void {
     const { self, leaders } = this.#options
     this.#tell(member, [...leaders.ledBy(self)], out)
   }
@@ -59,18 +59,18 @@ export class Gossip {
     const all = [...leaders.ledBy(self)]
     const count = Math.max(refreshMin, Math.ceil(all.length / rounds))
     if (this.#refreshed >= all.length) this.#refreshed = 0
-    const words = all.slice(this.#refreshed, this.#refreshed + count)
+    const reports = all.slice(this.#refreshed, this.#refreshed + count)
     this.#refreshed += count
-    if (words.length === 0) return
-    for (const member of others()) this.#tell(member, words, out)
+    if (reports.length === 0) return
+    for (const member of others()) this.#tell(member, reports, out)
   }
 
-  #tell (to: MemberId, leaders: readonly LeaderWord[], out: Outbox): void {
+  #tell (to: MemberId, leaders: readonly LeaderReport[], out: Outbox): void {
     const { links, threadPorts } = this.#options
     if (links === undefined) return
     // Without any leaders it says which threads can be reached now: others may remember those of an earlier run.
     for (let start = 0; start === 0 || start < leaders.length; start += chunk) {
-      const body: LeadersTold = { kind: 'leaders-told', leaders: leaders.slice(start, start + chunk), threadPorts }
+      const body: LeadersAnnounced = { kind: 'leaders-told', leaders: leaders.slice(start, start + chunk), threadPorts }
       out.tell<ControllerOut>(links, { kind: 'controller-out', to, body })
     }
   }

@@ -42,7 +42,7 @@ export function closedGroups (
 }
 
 /** A broker that starts may need so long to open its partitions. */
-const patienceMs = 60_000
+const timeoutMs = 60_000
 
 export interface GroupHandoverOptions {
   readonly self: MemberId
@@ -64,7 +64,7 @@ export class GroupHandover {
   }
 
   /** Begins, or asks again, if groups are to be handed over here. */
-  look (out: Outbox, now: number): void {
+  check (out: Outbox, now: number): void {
     const { self, groups, state, leaders, replicas } = this.#options
     const closed = closedGroups(state)
     if (closed?.holder !== self) return
@@ -73,7 +73,7 @@ export class GroupHandover {
     const isComplete = to.length === topic.partitions.length &&
       topic.partitions.every((_, partition) => leaders.get(topic.id, partition)?.leader === self)
     this.#incompleteSince = isComplete ? undefined : this.#incompleteSince ?? now
-    if (!isComplete && now - this.#incompleteSince! < patienceMs) return
+    if (!isComplete && now - this.#incompleteSince! < timeoutMs) return
     out.tell<HandOverGroups>(groups, {
       kind: 'hand-over-groups',
       replyTo: out.self,

@@ -21,18 +21,18 @@ export interface Leadership {
   readonly thread?: number | undefined
 }
 
-export interface LeaderWord extends Leadership {
+export interface LeaderReport extends Leadership {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
 /** Topics that this controller has not heard of yet and whose leaders are remembered all the same. */
-const strangersMax = 1000
+const unknownTopicsMax = 1000
 
 export class LeadersTable {
   readonly #leaders = new Map<TopicId, Array<Leadership | undefined>>()
   /** Topics that are not in the metadata yet, or not any more; the oldest first. */
-  readonly #strangers = new Set<TopicId>()
+  readonly #unknownTopics = new Set<TopicId>()
   readonly #partitionsMax: number
   readonly #isKnown: (topicId: TopicId) => boolean
 
@@ -42,9 +42,9 @@ export class LeadersTable {
   }
 
   /** @returns whether it is news */
-  learn ({ topicId, partition, ...said }: LeaderWord): boolean {
+  learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
-    const { term, leader, inSync, voters, joint, generation, saidAt, thread } = said
+    const { term, leader, inSync, voters, joint, generation, saidAt, thread } = report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
@@ -59,17 +59,17 @@ export class LeadersTable {
   }
 
   /** The topic is in the metadata now. */
-  meet (topicId: TopicId): void {
-    this.#strangers.delete(topicId)
+  markKnown (topicId: TopicId): void {
+    this.#unknownTopics.delete(topicId)
   }
 
   forget (topicId: TopicId): void {
-    this.#strangers.delete(topicId)
+    this.#unknownTopics.delete(topicId)
     this.#leaders.delete(topicId)
   }
 
   /** Partitions that `member` leads: all topics one after the other. */
-  *ledBy (member: MemberId): Generator<LeaderWord> {
+  *ledBy (member: MemberId): Generator<LeaderReport> {
     for (const [topicId, partitions] of this.#leaders) {
       for (const [partition, leadership] of partitions.entries()) {
         if (leadership?.leader === member) yield { topicId, partition: partition as PartitionIndex, ...leadership }
@@ -81,8 +81,8 @@ export class LeadersTable {
     const known = this.#leaders.get(topicId)
     if (known !== undefined) return known
     if (!this.#isKnown(topicId)) {
-      if (this.#strangers.size >= strangersMax) this.forget(this.#strangers.values().next().value!)
-      this.#strangers.add(topicId)
+      if (this.#unknownTopics.size >= unknownTopicsMax) this.forget(this.#unknownTopics.values().next().value!)
+      this.#unknownTopics.add(topicId)
     }
     const partitions: Array<Leadership | undefined> = []
     this.#leaders.set(topicId, partitions)

@@ -71,7 +71,7 @@ export class LocalReplicas {
   readonly #wanted = new Map<TopicId, Set<number>>()
   readonly #local = new Map<TopicId, Map<number, Local>>()
   /** Before the start: what this member held once and does not any more. */
-  readonly #doomed = new Map<TopicId, Set<number>>()
+  readonly #obsolete = new Map<TopicId, Set<number>>()
   #running = false
   /**
    * The metadata log is known as far as it is committed. Before that, what it says may be long out of date: nothing is removed, and no
@@ -79,7 +79,7 @@ export class LocalReplicas {
    */
   #trusted: boolean
   /** Asking for that. */
-  #asks = false
+  #isRequestInFlight = false
 
   constructor (options: LocalReplicasOptions) {
     this.#options = options
@@ -106,12 +106,12 @@ export class LocalReplicas {
 
   /** Partitions whose files are here, or were when that was noted last. */
   held (): Held {
-    const topics = new Set([...this.#wanted.keys(), ...this.#local.keys(), ...this.#doomed.keys()])
+    const topics = new Set([...this.#wanted.keys(), ...this.#local.keys(), ...this.#obsolete.keys()])
     const of = (topicId: TopicId): number[] => [
       ...new Set([
         ...this.#wanted.get(topicId) ?? [],
         ...this.#local.get(topicId)?.keys() ?? [],
-        ...this.#doomed.get(topicId) ?? []
+        ...this.#obsolete.get(topicId) ?? []
       ])
     ]
     return [...topics].map(topicId => [topicId, of(topicId)] as const)
@@ -120,7 +120,9 @@ export class LocalReplicas {
   /** Before the start: what a snapshot says of an earlier time. Wishes must be known. */
   left (held: Held): void {
     for (const [topicId, partitions] of held) {
-      for (const partition of partitions) if (!this.#isWanted(topicId, partition)) add(this.#doomed, topicId, partition)
+      for (const partition of partitions) {
+        if (!this.#isWanted(topicId, partition)) add(this.#obsolete, topicId, partition)
+      }
     }
   }
 
@@ -131,9 +133,9 @@ export class LocalReplicas {
       const wanted = topic.partitions[partition]!.replicas.includes(self)
       if (wanted) {
         add(this.#wanted, topic.id, partition)
-        remove(this.#doomed, topic.id, partition)
+        remove(this.#obsolete, topic.id, partition)
       } else if (remove(this.#wanted, topic.id, partition) && !this.#running) {
-        add(this.#doomed, topic.id, partition)
+        add(this.#obsolete, topic.id, partition)
       }
     }
     if (this.#running) this.#act(topic.id, partitions, out!)
@@ -144,7 +146,7 @@ export class LocalReplicas {
     this.#wanted.delete(topic.id)
     if (this.#running) {
       this.#act(topic.id, [...new Set([...partitions, ...this.#local.get(topic.id)?.keys() ?? []])], out!)
-    } else for (const partition of partitions) add(this.#doomed, topic.id, partition)
+    } else for (const partition of partitions) add(this.#obsolete, topic.id, partition)
   }
 
   configured (topic: TopicState, out: Outbox): void {
@@ -162,10 +164,10 @@ export class LocalReplicas {
 
   /** Finds out whether what was replayed is all that is committed, if that is not known yet. Asked again and again. */
   verify (): void {
-    if (this.#trusted || this.#asks) return
-    this.#asks = true
+    if (this.#trusted || this.#isRequestInFlight) return
+    this.#isRequestInFlight = true
     this.#options.readMetadata((known, out) => {
-      this.#asks = false
+      this.#isRequestInFlight = false
       if (known) this.#trust(out)
     })
   }
@@ -178,11 +180,11 @@ export class LocalReplicas {
 
   /** None of them has run since the start, and that is when what is wanted was asked for. */
   #removeDoomed (out: Outbox): void {
-    for (const [topicId, partitions] of this.#doomed) {
+    for (const [topicId, partitions] of this.#obsolete) {
       for (const partition of partitions) set(this.#local, topicId, partition, begin('removing'))
       out.effect(this.#options.placer.remove(topicId, [...partitions] as PartitionIndex[]))
     }
-    this.#doomed.clear()
+    this.#obsolete.clear()
   }
 
   // ---- what the supervisor says
@@ -215,7 +217,7 @@ export class LocalReplicas {
     const ended = partitions.filter(partition => locals?.get(partition)?.stage === 'stopping')
     for (const partition of ended) locals!.get(partition)!.stage = 'stopped'
     this.#act(topicId, ended, out)
-    this.#judge(topicId, ended)
+    this.#removeIfUnassigned(topicId, ended)
   }
 
   removed ({ topicId, partitions, removed }: PartitionsRemoved, out: Outbox): void {
@@ -249,30 +251,30 @@ export class LocalReplicas {
         stopping.push(partition)
       } else {
         locals!.delete(partition)
-        if (!isWanted) add(this.#doomed, topicId, partition)
+        if (!isWanted) add(this.#obsolete, topicId, partition)
       }
     }
     if (stopping.length > 0) out.effect(placer.stop(topicId, stopping))
     if (removing.length > 0) out.effect(placer.remove(topicId, removing))
-    this.#judge(topicId, stopped)
+    this.#removeIfUnassigned(topicId, stopped)
     this.#act(topicId, placing, out)
   }
 
   /** What has stopped goes if nobody wants it by all that was committed by then; meanwhile it may have been wanted, and placed, again. */
-  #judge (topicId: TopicId, partitions: readonly PartitionIndex[]): void {
-    const judged = new Map<PartitionIndex, Local>()
+  #removeIfUnassigned (topicId: TopicId, partitions: readonly PartitionIndex[]): void {
+    const checked = new Map<PartitionIndex, Local>()
     for (const partition of partitions) {
       const local = this.#local.get(topicId)?.get(partition)
-      if (local?.stage === 'stopped') judged.set(partition, local)
+      if (local?.stage === 'stopped') checked.set(partition, local)
     }
-    if (judged.size === 0) return
+    if (checked.size === 0) return
     this.#options.readMetadata((known, out) => {
-      const left = [...judged].filter(([partition, local]) => this.#local.get(topicId)?.get(partition) === local).map((
+      const left = [...checked].filter(([partition, local]) => this.#local.get(topicId)?.get(partition) === local).map((
         [partition]
       ) => partition)
       if (left.length === 0) return
       if (!known) return this.#again(topicId, left, placementRetryMs, out)
-      for (const partition of left) judged.get(partition)!.stage = 'removing'
+      for (const partition of left) checked.get(partition)!.stage = 'removing'
       out.effect(this.#options.placer.remove(topicId, left))
     })
   }

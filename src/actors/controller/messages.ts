@@ -245,14 +245,14 @@ export interface BrokerRemoved extends Reply, Outcome {
   readonly kind: 'broker-removed'
 }
 
-/** Raises the level of features that all brokers use; see docs/internals/controller.md. Answered with {@link FeatureAnswered}. */
+/** Raises the level of features that all brokers use; see docs/internals/controller.md. Answered with {@link FeatureReply}. */
 export interface FinalizeFeature extends Request {
   readonly kind: 'finalize-feature'
   readonly level: number
   readonly validateOnly: boolean
 }
 
-export interface FeatureAnswered extends Reply, Outcome {
+export interface FeatureReply extends Reply, Outcome {
   readonly kind: 'feature-answered'
   /** As it is after the request. */
   readonly level: number
@@ -502,7 +502,7 @@ export type ControllerReply =
   ElectionsHeld |
   BrokerDrained |
   BrokerRemoved |
-  FeatureAnswered |
+  FeatureReply |
   QuorumDescribed |
   ProducerIdAllocated |
   SlotsAssigned |

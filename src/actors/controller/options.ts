@@ -2,7 +2,7 @@
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
-import type { Chance } from '../../base/prng.ts'
+import type { RandomSource } from '../../base/prng.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -34,14 +34,14 @@ export interface ControllerTiming {
   /** So long must a preferred leader have been able to lead before it is made the leader. */
   readonly balanceMs: number
   /** A broker that hears of no active controller for so long takes clients with what it knows. */
-  readonly patienceMs: number
+  readonly controllerWaitMs: number
 }
 
 export const controllerTiming: ControllerTiming = {
   beatMs: 1000,
   sessionMs: 6000,
   balanceMs: 10_000,
-  patienceMs: 10_000
+  controllerWaitMs: 10_000
 }
 
 export interface ControllerOptions {
@@ -66,9 +66,9 @@ export interface ControllerOptions {
   readonly founders: readonly Founder[]
   /** Where others were reached when this broker last knew, for the time before the metadata log says so. */
   readonly knownPeers: readonly PeerAddress[]
-  /** Asks these, and whoever else may know, to join, and posts `join-asked`. Undefined: it became a member only now, so the others know where it is. */
+  /** Asks these, and whoever else may know, to join, and posts `join-attempted`. Undefined: it became a member only now, so the others know where it is. */
   readonly comeBack: ((peers: readonly PeerAddress[]) => Effect) | undefined
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly defaultPartitions: number
   readonly defaultReplicas: number
   /** How many voters the metadata group is to have. */

@@ -6,7 +6,7 @@ import type { MetadataRecord } from './metadata/record.ts'
 import type { MetadataState } from './metadata/state.ts'
 
 /** Longer than a broker waits before it says it again. */
-const heardMs = 20_000
+const reportedTtlMs = 20_000
 
 export interface PeerListOptions {
   readonly self: MemberId
@@ -22,9 +22,9 @@ export class PeerList {
   /** Of members that the committed metadata does not know, or not yet: from the last run, and from entries that may be taken back. */
   readonly #hints = new Map<MemberId, PeerAddress>()
   /** Where members have said themselves that they are, or the active controller has: for a while that counts more than a log that may be old. */
-  readonly #heard = new Map<MemberId, { readonly peer: PeerAddress, readonly until: number }>()
+  readonly #reported = new Map<MemberId, { readonly peer: PeerAddress, readonly until: number }>()
   /** What the links were told last, as text. */
-  #told = ''
+  #lastSent = ''
 
   constructor (options: PeerListOptions) {
     this.#options = options
@@ -39,15 +39,15 @@ export class PeerList {
   }
 
   /** What was said over a connection of the asker's own, before the log can say it: without it brokers that have all moved could elect nobody. */
-  hear (peers: readonly PeerAddress[], out: Outbox, now: number): void {
-    for (const peer of peers) this.#heard.set(peer.member, { peer, until: now + heardMs })
+  learn (peers: readonly PeerAddress[], out: Outbox, now: number): void {
+    for (const peer of peers) this.#reported.set(peer.member, { peer, until: now + reportedTtlMs })
     this.tell(out)
   }
 
   /** What is true is in the log by now. */
   expire (out: Outbox, now: number): void {
-    if (this.#heard.size === 0) return
-    for (const [member, { until }] of this.#heard) if (until <= now) this.#heard.delete(member)
+    if (this.#reported.size === 0) return
+    for (const [member, { until }] of this.#reported) if (until <= now) this.#reported.delete(member)
     this.tell(out)
   }
 
@@ -59,7 +59,7 @@ export class PeerList {
     for (const { member, nodeId, raftHost: host, raftPort: port } of state.brokers.values()) {
       peers.set(member, { member, nodeId, host, port })
     }
-    for (const [member, { peer }] of this.#heard) if (!state.isRetired(member)) peers.set(member, peer)
+    for (const [member, { peer }] of this.#reported) if (!state.isRetired(member)) peers.set(member, peer)
     return [...peers.values()].filter(({ host }) => host !== '').toSorted((a, b) => a.member - b.member)
   }
 
@@ -70,21 +70,21 @@ export class PeerList {
     if (links.length === 0) return
     const peers = this.#others()
     const text = JSON.stringify(peers)
-    if (text === this.#told) return
-    this.#told = text
+    if (text === this.#lastSent) return
+    this.#lastSent = text
     for (const actor of links) out.tell<PeersChanged>(actor, { kind: 'peers-changed', peers })
   }
 
   /** Links that begin anew. */
-  greet (links: ActorId, out: Outbox): void {
+  sendAllTo (links: ActorId, out: Outbox): void {
     out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others() })
   }
 
   /** Once the log has come to what was heard, it counts again: what it says next is newer. */
   #forgetKnown (): void {
     for (const { member, raftHost, raftPort } of this.#options.state.brokers.values()) {
-      const heard = this.#heard.get(member)?.peer
-      if (heard?.host === raftHost && heard.port === raftPort) this.#heard.delete(member)
+      const reported = this.#reported.get(member)?.peer
+      if (reported?.host === raftHost && reported.port === raftPort) this.#reported.delete(member)
     }
   }
 

@@ -1,9 +1,9 @@
 /** What controllers of different brokers tell each other, as the body of `controller-out` and `controller-in`. Every one may be lost, late or doubled. */
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
-import type { LeaderWord } from './leaders-table.ts'
+import type { LeaderReport } from './leaders-table.ts'
 
-/** A request that came to a controller which is not the active one. Answered with {@link ForwardAnswered}. */
+/** A request that came to a controller which is not the active one. Answered with {@link ForwardReply}. */
 export interface Forward extends Message {
   readonly kind: 'forward'
   /** Of the asker's controller: a number of its own for each of its lives, so that it does not take an answer for an earlier one. */
@@ -13,7 +13,7 @@ export interface Forward extends Message {
   readonly request: Message
 }
 
-export interface ForwardAnswered extends Message {
+export interface ForwardReply extends Message {
   readonly kind: 'forward-answered'
   readonly life: number
   readonly number: number
@@ -24,9 +24,9 @@ export interface ForwardAnswered extends Message {
 }
 
 /** To all others: who leads the partitions that the sender's broker leads. Some, or all of them in several messages. */
-export interface LeadersTold extends Message {
+export interface LeadersAnnounced extends Message {
   readonly kind: 'leaders-told'
-  readonly leaders: readonly LeaderWord[]
+  readonly leaders: readonly LeaderReport[]
   /** Where clients reach the sender's threads one by one, by index; left out: nowhere. */
   readonly threadPorts?: readonly number[] | undefined
 }
@@ -51,11 +51,11 @@ export interface HandOver extends Message {
 }
 
 /** From the active controller to one whose broker has replicas of these partitions: their leader, of that term, cannot be reached; lead them. */
-export interface TakeOverAsked extends Message {
+export interface TakeOverRequest extends Message {
   readonly kind: 'take-over'
   readonly partitions: ReadonlyArray<
     { readonly topicId: TopicId, readonly partition: PartitionIndex, readonly term: Term }
   >
 }
 
-export type BetweenMessage = Forward | ForwardAnswered | LeadersTold | BrokerBeat | HandOver | TakeOverAsked
+export type BetweenMessage = Forward | ForwardReply | LeadersAnnounced | BrokerBeat | HandOver | TakeOverRequest

@@ -43,12 +43,12 @@ export class Publisher {
     this.#forgetChanges()
     const image = { topics: this.#images(this.#options.sources.state.topics.keys()), cluster: this.#options.cluster() }
     for (const edge of this.#options.edges) out.tell<MetadataReplaced>(edge, { kind: 'metadata-replaced', ...image })
-    for (const early of this.#early.values()) this.#answer(early, out)
+    for (const early of this.#early.values()) this.#respond(early, out)
     this.#early.clear()
   }
 
   subscribe (request: SubscribeMetadata, out: Outbox): void {
-    if (this.#begun) this.#answer(request, out)
+    if (this.#begun) this.#respond(request, out)
     else this.#early.set(request.replyTo, request)
   }
 
@@ -102,7 +102,7 @@ export class Publisher {
     return images
   }
 
-  #answer ({ replyTo, correlation }: SubscribeMetadata, out: Outbox): void {
+  #respond ({ replyTo, correlation }: SubscribeMetadata, out: Outbox): void {
     const topics = this.#images(this.#options.sources.state.topics.keys())
     out.tell<MetadataImage>(replyTo, { kind: 'metadata-image', correlation, topics, cluster: this.#options.cluster() })
   }

@@ -27,11 +27,14 @@ export interface RegistrationDecided {
 export interface RegistrationContext {
   readonly state: MetadataState
   /** It has been heard of within its session. */
-  readonly isHeard: (broker: BrokerState) => boolean
+  readonly isReachable: (broker: BrokerState) => boolean
 }
 
 /** A broker that wants to become a member, or wants to know which one it is: asking twice gives the same ids. */
-export function decideJoin (body: BrokerRegistration, { state, isHeard }: RegistrationContext): RegistrationDecided {
+export function decideJoin (
+  body: BrokerRegistration,
+  { state, isReachable }: RegistrationContext
+): RegistrationDecided {
   const problem = bodyProblem(body, state)
   if (problem !== undefined) return problem
   // The folder says who it is, whatever it is called by now.
@@ -39,25 +42,25 @@ export function decideJoin (body: BrokerRegistration, { state, isHeard }: Regist
   if (member !== undefined) {
     return decideRegistration(
       { kind: 'register-broker', nodeId: state.nodeOf(member)!, member, body },
-      { state, isHeard }
+      { state, isReachable }
     )
   }
   const nodeId = state.nodeByName(body.name) ?? state.nodeNext
   const broker = state.brokers.get(nodeId)
-  if (broker !== undefined && isHeard(broker)) return collision(body)
+  if (broker !== undefined && isReachable(broker)) return collision(body)
   return registered(body, nodeId, state.memberNext, undefined)
 }
 
 /** A broker that has its ids says where it is reached now. */
 export function decideRegistration (
   { body, nodeId, member }: RegisterBroker,
-  { state, isHeard }: RegistrationContext
+  { state, isReachable }: RegistrationContext
 ): RegistrationDecided {
   const problem = bodyProblem(body, state)
   if (problem !== undefined) return problem
   const known = state.members.get(member)
   if (known?.nodeId !== nodeId || known.directoryId !== body.directoryId) {
-    return refused(
+    return rejection(
       ErrorCode.INCONSISTENT_CLUSTER_ID,
       `this cluster knows no broker with node ${nodeId}, member ${member} and the data folder of ${body.name}`
     )
@@ -65,12 +68,12 @@ export function decideRegistration (
   // The folder says who it is; its name may be another one than before, but nobody else's.
   const owner = state.nodeByName(body.name)
   if (owner !== undefined && owner !== nodeId) {
-    return refused(ErrorCode.DUPLICATE_RESOURCE, `the node_id ${body.name} belongs to node ${owner}`)
+    return rejection(ErrorCode.DUPLICATE_RESOURCE, `the node_id ${body.name} belongs to node ${owner}`)
   }
   const broker = state.brokers.get(nodeId)
   if (broker === undefined || broker.member === member) return registered(body, nodeId, member, broker)
   // An earlier folder of the node comes back, while the one that replaced it is there.
-  return isHeard(broker) ? collision(body) : registered(body, nodeId, member, undefined)
+  return isReachable(broker) ? collision(body) : registered(body, nodeId, member, undefined)
 }
 
 /** What strangers send is looked at before anything believes it. */
@@ -89,9 +92,9 @@ function isSound (
 }
 
 function bodyProblem (body: BrokerRegistration, { featureLevel }: MetadataState): RegistrationDecided | undefined {
-  if (!isSound(body)) return refused(ErrorCode.INVALID_REQUEST, 'the registration is not understood')
+  if (!isSound(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is not understood')
   const problem = levelProblem(body, featureLevel)
-  return problem === undefined ? undefined : refused(ErrorCode.UNSUPPORTED_VERSION, problem)
+  return problem === undefined ? undefined : rejection(ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 
 /** Why a broker cannot work in a cluster at this feature level. */
@@ -158,13 +161,13 @@ function registered (
 }
 
 function collision ({ name }: BrokerRegistration): RegistrationDecided {
-  return refused(
+  return rejection(
     ErrorCode.DUPLICATE_RESOURCE,
     `a broker with node_id ${name} and another data folder is part of this cluster and running: each needs a name of its own`
   )
 }
 
-function refused (errorCode: number, errorMessage: string): RegistrationDecided {
+function rejection (errorCode: number, errorMessage: string): RegistrationDecided {
   return { errorCode, errorMessage, nodeId: noNode, member: 0 as MemberId, record: undefined }
 }
 

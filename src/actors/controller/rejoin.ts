@@ -11,47 +11,50 @@ import type { ControllerOptions } from './options.ts'
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
 
 /** What came of asking everybody once. */
-export interface JoinAsked extends Message {
-  readonly kind: 'join-asked'
+export interface JoinAttempted extends Message {
+  readonly kind: 'join-attempted'
   /** Where everybody is, by the active controller's word; none: nobody could say. */
   readonly peers: readonly PeerAddress[]
   /** Why the place is not this broker's any more. */
-  readonly refusal: string | undefined
+  readonly rejection: string | undefined
 }
 
 export class Rejoin {
   readonly #options: Pick<ControllerOptions, 'comeBack' | 'note'>
   #isBack: boolean
-  #asking = false
+  #isInFlight = false
   #dueAt = 0
   #attempts = 0
   /** The cluster has given the place of this broker to another folder, or to nobody: what is known here is not the cluster's word any more. */
-  #refusal: string | undefined
+  #rejection: string | undefined
 
   constructor (options: Pick<ControllerOptions, 'comeBack' | 'note'>) {
     this.#options = options
     this.#isBack = options.comeBack === undefined
   }
 
-  get isRefused (): boolean {
-    return this.#refusal !== undefined
+  get isRejected (): boolean {
+    return this.#rejection !== undefined
   }
 
   /** @param isBack  a leader is known, and what it has committed */
   tick (isBack: boolean, peers: () => readonly PeerAddress[], out: Outbox, now: number): void {
     this.#isBack ||= isBack
-    if (this.#isBack || this.#asking || now < this.#dueAt) return
-    this.#asking = true
+    if (this.#isBack || this.#isInFlight || now < this.#dueAt) return
+    this.#isInFlight = true
     out.effect(this.#options.comeBack!(peers()))
   }
 
-  asked ({ peers, refusal }: JoinAsked, now: number): void {
-    this.#asking = false
+  onAttempted ({ peers, rejection }: JoinAttempted, now: number): void {
+    this.#isInFlight = false
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
-    if (refusal !== undefined && refusal !== this.#refusal) {
-      this.#options.note({ refusal }, 'the cluster does not take this broker back: it serves nobody until it does')
+    if (rejection !== undefined && rejection !== this.#rejection) {
+      this.#options.note(
+        { refusal: rejection },
+        'the cluster does not take this broker back: it serves nobody until it does'
+      )
     }
     // Nobody in reach says nothing: then the last word counts.
-    if (peers.length > 0 || refusal !== undefined) this.#refusal = refusal
+    if (peers.length > 0 || rejection !== undefined) this.#rejection = rejection
   }
 }

@@ -1,5 +1,5 @@
 /** How this broker appears to the active controller: that it is there, every second, and what it is like, whenever that is not known. */
-import type { Answer } from './answers.ts'
+import type { Respond } from './answers.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
@@ -9,7 +9,7 @@ export class SelfRegistration {
   readonly #options: ControllerOptions
   /** As it is committed. */
   readonly #state: MetadataState
-  #complaint: string | null = null
+  #lastWarning: string | null = null
   /** It is about to stop. */
   leaving = false
 
@@ -45,14 +45,14 @@ export class SelfRegistration {
   }
 
   /** Registers, unless what is registered is true. It is asked for with each beat, as the request may be lost; twice does no more than once. */
-  register (request: (registration: RegisterBroker, answer: Answer) => void): void {
+  register (request: (registration: RegisterBroker, respond: Respond) => void): void {
     const { nodeId, member, registration, note } = this.#options
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)
     if (isRegistered()) return
     request({ kind: 'register-broker', nodeId, member, body: registration }, reply => {
       const complaint = 'errorMessage' in reply && !isRegistered() ? reply.errorMessage : null
-      if (complaint !== null && complaint !== this.#complaint) note({ complaint }, 'this broker could not register')
-      this.#complaint = complaint
+      if (complaint !== null && complaint !== this.#lastWarning) note({ complaint }, 'this broker could not register')
+      this.#lastWarning = complaint
     })
   }
 }

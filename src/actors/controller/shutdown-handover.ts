@@ -5,7 +5,7 @@
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { LeadersTable, LeaderWord } from './leaders-table.ts'
+import type { LeadersTable, LeaderReport } from './leaders-table.ts'
 import { noActor, type BrokerLeaving, type BrokerLeft } from './messages.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { TransferLeader } from '../../replica/placement-messages.ts'
@@ -35,13 +35,13 @@ export interface DepartureParts {
 
 export class ShutdownHandover {
   readonly #parts: DepartureParts
-  readonly #asked: BrokerLeaving[] = []
+  readonly #requests: BrokerLeaving[] = []
   #deadline = 0
   #begun = false
   #over = false
   #ledAtFirst = 0
   /** When each partition was last asked to hand over. */
-  readonly #askedAt = new Map<string, number>()
+  readonly #requestedAt = new Map<string, number>()
 
   constructor (parts: DepartureParts) {
     this.#parts = parts
@@ -53,7 +53,7 @@ export class ShutdownHandover {
   }
 
   ask (request: BrokerLeaving, out: Outbox, now: number): void {
-    this.#asked.push(request)
+    this.#requests.push(request)
     this.#deadline = Math.max(this.#deadline, now + request.timeoutMs)
     if (this.#begun && !this.#over) return
     if (!this.#begun) this.#ledAtFirst = this.#led
@@ -69,7 +69,7 @@ export class ShutdownHandover {
     if ((left === 0 && !leads) || now >= this.#deadline) {
       this.#over = true
       const partitionsGiven = Math.max(0, this.#ledAtFirst - this.#led)
-      for (const { replyTo, correlation } of this.#asked.splice(0)) {
+      for (const { replyTo, correlation } of this.#requests.splice(0)) {
         out.tell<BrokerLeft>(replyTo, { kind: 'broker-left', correlation, partitionsLeft: left, partitionsGiven })
       }
       return
@@ -87,21 +87,21 @@ export class ShutdownHandover {
     const { self, leaders, replicas } = this.#parts
     const given = new Map<MemberId, number>()
     let left = 0
-    let asked = 0
-    for (const word of leaders.ledBy(self)) {
-      const to = this.#successor(word, given)
-      const actor = replicas.actorOf(word.topicId, word.partition)
+    let requested = 0
+    for (const report of leaders.ledBy(self)) {
+      const to = this.#successor(report, given)
+      const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
-      if (asked >= stepPartitionsMax || !this.#mayAsk(`${word.topicId}-${word.partition}`, now)) continue
-      asked++
+      if (requested >= stepPartitionsMax || !this.#mayAsk(`${report.topicId}-${report.partition}`, now)) continue
+      requested++
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })
     }
     return left
   }
 
-  #successor ({ inSync, voters }: LeaderWord, given: ReadonlyMap<MemberId, number>): MemberId | undefined {
+  #successor ({ inSync, voters }: LeaderReport, given: ReadonlyMap<MemberId, number>): MemberId | undefined {
     const { self, mayLead } = this.#parts
     let best: MemberId | undefined
     for (const member of inSync) {
@@ -126,8 +126,8 @@ export class ShutdownHandover {
   }
 
   #mayAsk (key: string, now: number): boolean {
-    if (now - (this.#askedAt.get(key) ?? -Infinity) < askAgainMs) return false
-    this.#askedAt.set(key, now)
+    if (now - (this.#requestedAt.get(key) ?? -Infinity) < askAgainMs) return false
+    this.#requestedAt.set(key, now)
     return true
   }
 }

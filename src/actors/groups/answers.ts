@@ -4,35 +4,35 @@ import { type Message, type Outbox, type Reply, undeliverable } from '../../runt
 import { type Caller, noBytes } from './member.ts'
 import type { Joined, Synced } from './messages.ts'
 
-export type Answers = Pick<Outbox, 'tell'>
+export type ReplySink = Pick<Outbox, 'tell'>
 
-export class HeldAnswers implements Answers {
+export class HeldReplies implements ReplySink {
   readonly #held: Array<{ readonly to: ActorId, readonly reply: Reply }> = []
 
   tell (to: ActorId, message: Message): void {
     this.#held.push({ to, reply: message as Reply })
   }
 
-  release (out: Answers): void {
+  release (out: ReplySink): void {
     for (const { to, reply } of this.#held) out.tell(to, reply)
   }
 
   /** What they tell of is lost, or nobody knows. */
-  refuse (out: Answers): void {
-    for (const { to, reply } of this.#held) refuse({ replyTo: to, correlation: reply.correlation }, out)
+  reject (out: ReplySink): void {
+    for (const { to, reply } of this.#held) reject({ replyTo: to, correlation: reply.correlation }, out)
   }
 }
 
 /** Another coordinator answers this, if the caller asks again. */
-export function refuse ({ replyTo, correlation }: Caller, out: Answers): void {
+export function reject ({ replyTo, correlation }: Caller, out: ReplySink): void {
   out.tell(replyTo, undeliverable(correlation, 'restarting'))
 }
 
-export function refuseJoin (to: Caller, memberId: string, errorCode: number, out: Answers): void {
+export function rejectJoin (to: Caller, memberId: string, errorCode: number, out: ReplySink): void {
   out.tell(to.replyTo, joined(to, { memberId, errorCode }))
 }
 
-export function refuseSync (to: Caller, errorCode: number, out: Answers): void {
+export function rejectSync (to: Caller, errorCode: number, out: ReplySink): void {
   out.tell(to.replyTo, synced(to, { errorCode }))
 }
 

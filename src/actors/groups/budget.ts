@@ -41,7 +41,7 @@ export class Budget {
   }
 
   /** What does not grow always fits: members of a full partition can still rebalance. */
-  hasRoomFor (bytes: number): boolean {
+  hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
   }
 }

@@ -127,9 +127,9 @@ export class CommittedOffsets {
     for (const id of [...this.#topics.keys()]) this.deleteTopic(id)
   }
 
-  /** Answers for the asked partitions, or for all that there are if `asked` is null. */
-  fetch (asked: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
-    const topics = asked ??
+  /** Answers for the asked partitions, or for all that there are if `requested` is null. */
+  fetch (requested: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
+    const topics = requested ??
       Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
     return topics.map(({ id, partitions }) => ({
       id,

@@ -13,12 +13,12 @@ import { unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { decode, encode } from '../../base/encoding/msgpack.ts'
-import { type Chance, uuidHex } from '../../base/prng.ts'
+import { type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { type Actor, type Outbox, type Reply, type Request, undeliverable } from '../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../runtime/deadlines.ts'
-import { type Answers, HeldAnswers, refuse, refuseJoin, refuseSync } from './answers.ts'
+import { type ReplySink, HeldReplies, reject, rejectJoin, rejectSync } from './answers.ts'
 import { Budget, type Usage } from './budget.ts'
 import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
@@ -59,7 +59,7 @@ const expiredMax = 1000
 export interface GroupCoordinatorOptions {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
-  readonly chance: Chance
+  readonly random: RandomSource
   /** Knows which topics there are. */
   readonly controller: ActorId
   /** Left out: they take no part in transactions. */
@@ -138,7 +138,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /** It coordinates no more; who waited for a decision has been told. Nothing may be asked of it after this. */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
-    for (const request of this.#busy.waiting()) refuse(request, out)
+    for (const request of this.#busy.waiting()) reject(request, out)
     this.#transactions.deposed(out)
     this.#fetches.deposed(out)
     this.#deadlines.disarm(out)
@@ -150,10 +150,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /** @returns whether it was the answer to one of its own questions */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    const answered = this.#transactions.answered(reply, out, now)
-    if (answered === false) return false
-    if (answered !== true) this.#handle(answered, out, now)
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const handled = this.#transactions.onReply(reply, out, now)
+    if (handled === false) return false
+    if (handled !== true) this.#handle(handled, out, now)
     this.settle(out, now)
     return true
   }
@@ -170,7 +170,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /** Goes on with what was decided since. Call it after anything that may have committed entries. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
-      this.#goOn(step.key, now - step.busySince, out, now)
+      this.#resume(step.key, now - step.busySince, out, now)
     }
     this.#fetches.settle(out)
     const { size } = this.#table.groups
@@ -239,21 +239,21 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   // --- one step of a group
 
   /** Runs it at once. What it tells leaves when the entries that it made are committed. */
-  #step (live: LiveGroup, step: (answers: Answers) => void, out: Outbox, now: number): void {
-    const answers = new HeldAnswers()
-    step(answers)
+  #step (live: LiveGroup, step: (replies: ReplySink) => void, out: Outbox, now: number): void {
+    const replies = new HeldReplies()
+    step(replies)
     this.#count(live)
     const entries = live.group.takeEntries()
     if (entries.length === 0) {
-      answers.release(out)
+      replies.release(out)
       return this.#drop(live)
     }
     this.#busy.decide(
       live.group.groupId,
       entries,
       (committed, out) => {
-        if (committed) answers.release(out)
-        else answers.refuse(out)
+        if (committed) replies.release(out)
+        else replies.reject(out)
       },
       out,
       now
@@ -266,7 +266,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#busy.wait(request.groupId, decode(encode(request)))
   }
 
-  #goOn (groupId: string, busyMs: number, out: Outbox, now: number): void {
+  #resume (groupId: string, busyMs: number, out: Outbox, now: number): void {
     const live = this.#live.get(groupId)!
     if (live.isUnsaved) this.#budget.live.groups--
     live.isUnsaved = false
@@ -292,7 +292,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       // It is that of a fetch, which belongs to no group.
       if (live === undefined) deadline.pass(out, now)
       // A busy group sets its deadlines anew when it goes on.
-      else if (!this.#busy.isBusy(deadline.key)) this.#step(live, answers => deadline.pass(answers, now), out, now)
+      else if (!this.#busy.isBusy(deadline.key)) this.#step(live, replies => deadline.pass(replies, now), out, now)
     }
   }
 
@@ -333,11 +333,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   // --- members
 
   #join (request: JoinGroup, out: Outbox, now: number): void {
-    const refusal = this.#checkJoin(request)
-    if (refusal !== ErrorCode.NONE) return refuseJoin(request, request.memberId, refusal, out)
+    const rejection = this.#checkJoin(request)
+    if (rejection !== ErrorCode.NONE) return rejectJoin(request, request.memberId, rejection, out)
     const live = this.#live.get(request.groupId) ?? this.#open(request.groupId, now)
     const newMemberId = request.memberId === '' ? this.#newMemberId(request) : ''
-    this.#step(live, answers => live.group.join(request, newMemberId, answers, now), out, now)
+    this.#step(live, replies => live.group.join(request, newMemberId, replies, now), out, now)
   }
 
   #checkJoin (request: JoinGroup): number {
@@ -356,31 +356,31 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const present = members?.presentOf(request)
     const growth = joinBytes(request) - (present === undefined ? 0 : joinBytes(present))
     const namesBytes = (members?.size ?? 0) > 0 ? 0 : textBytes(groupId, request.protocolType)
-    if (!this.#budget.hasRoomFor(growth + namesBytes)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (!this.#budget.hasCapacityFor(growth + namesBytes)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const isTooLarge = growth > 0 && (members?.joinBytes ?? 0) + growth + namesBytes > entryBytesMax
     return isTooLarge ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.NONE
   }
 
   #newMemberId ({ instanceId, clientId }: JoinGroup): string {
-    return `${(instanceId ?? clientId).slice(0, clientIdLengthMax)}-${uuidHex(this.#options.chance)}`
+    return `${(instanceId ?? clientId).slice(0, clientIdLengthMax)}-${uuidHex(this.#options.random)}`
   }
 
   #sync (request: SyncGroup, out: Outbox, now: number): void {
     const live = this.#live.get(request.groupId)
     const bytes = request.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
     const growth = live?.group.state === 'CompletingRebalance' ? bytes : 0
-    if (request.groupId === '') refuseSync(request, ErrorCode.INVALID_GROUP_ID, out)
-    else if (live === undefined) refuseSync(request, ErrorCode.UNKNOWN_MEMBER_ID, out)
-    else if (!this.#budget.hasRoomFor(growth)) refuseSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-    else if (bytes > this.#config.entryBytesMax) refuseSync(request, ErrorCode.UNKNOWN_SERVER_ERROR, out)
-    else this.#step(live, answers => live.group.sync(request, answers, now), out, now)
+    if (request.groupId === '') rejectSync(request, ErrorCode.INVALID_GROUP_ID, out)
+    else if (live === undefined) rejectSync(request, ErrorCode.UNKNOWN_MEMBER_ID, out)
+    else if (!this.#budget.hasCapacityFor(growth)) rejectSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    else if (bytes > this.#config.entryBytesMax) rejectSync(request, ErrorCode.UNKNOWN_SERVER_ERROR, out)
+    else this.#step(live, replies => live.group.sync(request, replies, now), out, now)
   }
 
   #heartbeat (request: Heartbeat, out: Outbox, now: number): void {
     const errorCode = request.groupId === ''
       ? ErrorCode.INVALID_GROUP_ID
       : this.#live.get(request.groupId)?.group.heartbeat(request, now) ?? ErrorCode.UNKNOWN_MEMBER_ID
-    answer(request, { kind: 'heartbeat-taken', correlation: request.correlation, errorCode }, out)
+    respond(request, { kind: 'heartbeat-taken', correlation: request.correlation, errorCode }, out)
   }
 
   #leave (request: LeaveGroup, out: Outbox, now: number): void {
@@ -389,13 +389,13 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     if (live !== undefined) {
       return this.#step(
         live,
-        answers => {
-          answer(request, {
+        replies => {
+          respond(request, {
             kind: 'left',
             correlation,
             errorCode: ErrorCode.NONE,
-            members: live.group.leave(request, answers, now)
-          }, answers)
+            members: live.group.leave(request, replies, now)
+          }, replies)
         },
         out,
         now
@@ -407,7 +407,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       instanceId,
       errorCode: ErrorCode.UNKNOWN_MEMBER_ID
     }))
-    answer(request, { kind: 'left', correlation, errorCode, members: groupId === '' ? [] : left }, out)
+    respond(request, { kind: 'left', correlation, errorCode, members: groupId === '' ? [] : left }, out)
   }
 
   // --- offsets
@@ -428,11 +428,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #deleteOffsets (request: OffsetDelete, out: Outbox): void {
     const { correlation, groupId } = request
     const group = this.#live.get(groupId)?.group
-    const refuse = (errorCode: number): void =>
-      answer(request, { kind: 'offsets-deleted', correlation, errorCode, topics: [] }, out)
-    if (group === undefined && !this.#table.groups.has(groupId)) return refuse(ErrorCode.GROUP_ID_NOT_FOUND)
+    const rejectRequest = (errorCode: number): void =>
+      respond(request, { kind: 'offsets-deleted', correlation, errorCode, topics: [] }, out)
+    if (group === undefined && !this.#table.groups.has(groupId)) return rejectRequest(ErrorCode.GROUP_ID_NOT_FOUND)
     if (group !== undefined && group.state !== 'Empty' && group.protocolType !== 'consumer') {
-      return refuse(ErrorCode.NON_EMPTY_GROUP)
+      return rejectRequest(ErrorCode.NON_EMPTY_GROUP)
     }
     this.#offsets.delete(request, name => group?.isSubscribed(name) ?? false, out)
   }
@@ -443,7 +443,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const groups = request.groupIds.map(groupId =>
       describe(groupId, this.#live.get(groupId)?.group, this.#table.groups.get(groupId))
     )
-    answer(request, { kind: 'groups-described', correlation: request.correlation, groups }, out)
+    respond(request, { kind: 'groups-described', correlation: request.correlation, groups }, out)
   }
 
   #list (request: ListGroups, out: Outbox): void {
@@ -453,7 +453,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       .map(groupId => describeState(this.#live.get(groupId)?.group, this.#table.groups.get(groupId), groupId))
       .filter(({ state }) => passes(request.states, state) && passes(request.types, 'classic'))
       .map(group => ({ ...group, type: 'classic' as const }))
-    answer(request, { kind: 'groups-listed', correlation: request.correlation, groups }, out)
+    respond(request, { kind: 'groups-listed', correlation: request.correlation, groups }, out)
   }
 
   #delete (request: DeleteGroups, out: Outbox): void {
@@ -463,27 +463,27 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       if (group === undefined && !this.#table.groups.has(groupId)) {
         return { groupId, errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
       }
-      if ((group !== undefined && group.state !== 'Empty') || this.#table.pending.has(groupId)) {
+      if ((group !== undefined && group.state !== 'Empty') || this.#table.staged.has(groupId)) {
         return { groupId, errorCode: ErrorCode.NON_EMPTY_GROUP }
       }
       entries.push({ kind: 'gone', id: groupId, at: null })
       return { groupId, errorCode: ErrorCode.NONE }
     })
     this.#decide(entries, (committed, out) => {
-      if (committed) answer(request, { kind: 'groups-deleted', correlation: request.correlation, groups }, out)
-      else refuse(request, out)
+      if (committed) respond(request, { kind: 'groups-deleted', correlation: request.correlation, groups }, out)
+      else reject(request, out)
     }, out)
   }
 
   #continue (request: ContinueGroup, out: Outbox, now: number): void {
     const { correlation, groupId, changed } = request
-    const isNews = changed.generation > (this.#table.groups.get(groupId)?.changed?.generation ?? -1)
+    const isNewer = changed.generation > (this.#table.groups.get(groupId)?.changed?.generation ?? -1)
     // Its bytes are only lent.
-    const entries = isNews ? [{ ...decode<GroupChanged>(encode(changed)), at: this.#options.wallMs(now) }] : []
+    const entries = isNewer ? [{ ...decode<GroupChanged>(encode(changed)), at: this.#options.wallMs(now) }] : []
     this.#decide(entries, (committed, out) => {
-      if (!committed) return refuse(request, out)
+      if (!committed) return reject(request, out)
       if (this.#table.groups.get(groupId)?.isEmpty === false && !this.#live.has(groupId)) this.#open(groupId, now)
-      answer(request, { kind: 'group-continued', correlation }, out)
+      respond(request, { kind: 'group-continued', correlation }, out)
     }, out)
   }
 
@@ -495,13 +495,13 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     for (const [id, { at, isEmpty, offsets }] of this.#table.groups) {
       const isOver = wallMs - at >= (offsets.isEmpty ? emptyRetentionMs : offsetsRetentionMs)
       if (
-        isOver && isEmpty && !this.#live.has(id) && !this.#table.pending.has(id) &&
+        isOver && isEmpty && !this.#live.has(id) && !this.#table.staged.has(id) &&
         entries.push({ kind: 'gone', id, at }) === expiredMax
       ) break
     }
     const isAll = entries.length < expiredMax
     if (isAll) {
-      this.#transactions.look(out, now)
+      this.#transactions.checkHanging(out, now)
       this.#checkTopics(out)
       const ids = this.#offsetExpiry.candidates(this.#retainedSince(now))
       if (ids.size > 0) {
@@ -526,7 +526,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   /** A deletion is told once: whoever began to lead after that, or took a commit of somebody who had not heard of it, still has offsets. */
   #checkTopics (out: Outbox): void {
-    const ids = this.#table.pending.topics().union(
+    const ids = this.#table.staged.topics().union(
       new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics))
     )
     if (ids.size > 0) {
@@ -569,6 +569,6 @@ function describe (groupId: string, group: Group | undefined, saved: TableGroup 
   }
 }
 
-function answer (request: Request, reply: GroupReply, out: Answers): void {
+function respond (request: Request, reply: GroupReply, out: ReplySink): void {
   out.tell(request.replyTo, reply)
 }

@@ -48,7 +48,7 @@ export interface OffsetsSaved {
 }
 
 /** Offsets that count once this transaction of the producer is committed. Void if it, or a later one, has ended before. */
-export interface OffsetsPending {
+export interface OffsetsStaged {
   readonly kind: 'offsets-pending'
   readonly id: string
   readonly at: number
@@ -100,7 +100,7 @@ export type GroupEntry =
   GroupChanged |
   GroupAssigned |
   OffsetsSaved |
-  OffsetsPending |
+  OffsetsStaged |
   OffsetsEnded |
   OffsetsGone |
   OffsetsExpired |

@@ -7,7 +7,7 @@ import type { StateMachine } from '../../replica/log-entries.ts'
 import { CommittedOffsets, type SavedTopic } from './committed-offsets.ts'
 import type { GroupAssigned, GroupChanged, GroupEntry } from './group-entry.ts'
 import { memberBytes, noBytes, objectBytes, textBytes } from './member.ts'
-import { PendingOffsets, type SavedPending } from './pending-offsets.ts'
+import { StagedOffsets, type SavedStaged } from './pending-offsets.ts'
 import { Usage } from './budget.ts'
 
 export class TableGroup {
@@ -29,26 +29,26 @@ export class TableGroup {
 }
 
 type SavedGroup = readonly [id: string, at: number, changed: GroupChanged | null, offsets: readonly SavedTopic[]]
-type Snapshot = readonly [groups: readonly SavedGroup[], pending?: SavedPending]
+type Snapshot = readonly [groups: readonly SavedGroup[], staged?: SavedStaged]
 
 export class GroupTable implements StateMachine<GroupEntry> {
   readonly forms = ['groups-1', 'groups-2']
   #groups = new Map<string, TableGroup>()
   #usage = new Usage()
-  #pending = new PendingOffsets(this.#usage)
+  #staged = new StagedOffsets(this.#usage)
 
   /** The second one has transactions. Brokers that do not know them can read the first as long as there were none. */
   get form (): string {
-    return this.#pending.isUnused ? 'groups-1' : 'groups-2'
+    return this.#staged.isUnused ? 'groups-1' : 'groups-2'
   }
   get groups (): ReadonlyMap<string, TableGroup> {
     return this.#groups
   }
   get isEmpty (): boolean {
-    return this.#groups.size === 0 && this.#pending.isEmpty
+    return this.#groups.size === 0 && this.#staged.isEmpty
   }
-  get pending (): PendingOffsets {
-    return this.#pending
+  get staged (): StagedOffsets {
+    return this.#staged
   }
   get usage (): Readonly<Usage> {
     return this.#usage
@@ -58,7 +58,7 @@ export class GroupTable implements StateMachine<GroupEntry> {
     switch (entry.kind) {
       case 'group':
         this.#change(this.#touch(entry), entry)
-        this.#pending.forgetEnded(entry.at)
+        this.#staged.forgetEnded(entry.at)
         break
       case 'assigned':
         this.#assign(entry)
@@ -66,14 +66,14 @@ export class GroupTable implements StateMachine<GroupEntry> {
       case 'offsets': {
         const { offsets } = this.#touch(entry)
         for (const [topic, committed] of entry.topics) offsets.commit(topic, committed, entry.at)
-        this.#pending.outdate(entry)
+        this.#staged.outdate(entry)
         break
       }
       case 'offsets-pending':
-        if (this.#pending.add(entry)) this.#touch(entry)
+        if (this.#staged.add(entry)) this.#touch(entry)
         break
       case 'offsets-ended':
-        for (const { id, topic, committed } of this.#pending.end(entry)) {
+        for (const { id, topic, committed } of this.#staged.end(entry)) {
           this.#touch({ id, at: entry.at }).offsets.commit(topic, [committed], entry.at)
         }
         break
@@ -85,7 +85,7 @@ export class GroupTable implements StateMachine<GroupEntry> {
         break
       case 'topic-gone':
         for (const { offsets } of this.#groups.values()) offsets.deleteTopic(entry.id)
-        this.#pending.deleteTopic(entry.id)
+        this.#staged.deleteTopic(entry.id)
         break
       case 'gone':
         if (entry.at === null || this.#groups.get(entry.id)?.at === entry.at) this.#delete(entry.id)
@@ -100,13 +100,13 @@ export class GroupTable implements StateMachine<GroupEntry> {
       this.#groups,
       ([id, { at, changed, offsets }]): SavedGroup => [id, at, changed ?? null, offsets.save()]
     )
-    return this.#pending.isUnused ? [groups] : [groups, this.#pending.save()]
+    return this.#staged.isUnused ? [groups] : [groups, this.#staged.save()]
   }
 
-  restore ([groups, pending]: Snapshot): void {
+  restore ([groups, staged]: Snapshot): void {
     this.#groups = new Map()
     this.#usage = new Usage()
-    this.#pending = new PendingOffsets(this.#usage, pending)
+    this.#staged = new StagedOffsets(this.#usage, staged)
     for (const [id, at, changed, offsets] of groups) {
       const group = this.#touch({ id, at })
       if (changed !== null) this.#change(group, changed)

@@ -16,12 +16,12 @@
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'
-import { type Answers, caller, joined, refuse, refuseJoin, refuseSync, synced } from './answers.ts'
+import { type ReplySink, caller, joined, reject, rejectJoin, rejectSync, synced } from './answers.ts'
 import type { Usage } from './budget.ts'
 import type { GroupConfig } from './group-config.ts'
 import type { GroupChanged, GroupEntry, SavedMember } from './group-entry.ts'
 import type { GroupState, Heartbeat, JoinGroup, Joined, LeaveGroup, Left, OffsetCommit, SyncGroup } from './messages.ts'
-import { type Caller, Member, noBytes, toldBy } from './member.ts'
+import { type Caller, Member, noBytes, joinSettingsOf } from './member.ts'
 import { Membership } from './membership.ts'
 import { subscribedTopics } from './subscription.ts'
 
@@ -65,7 +65,7 @@ export class Group {
 
   /** True while nobody is in it, or on the way to it. */
   get isUnused (): boolean {
-    return this.state === 'Empty' && this.members.pending.size === 0
+    return this.state === 'Empty' && this.members.invited.size === 0
   }
 
   // --- what outlives the coordinator
@@ -112,24 +112,24 @@ export class Group {
   /** The members could not be heard for so long: nobody's time runs out by that. */
   postpone (byMs: number): void {
     const sessions = Array.from(this.members, ({ session }) => session)
-    for (const deadline of [this.#join, this.#sync, ...sessions, ...this.members.pending.values()]) {
+    for (const deadline of [this.#join, this.#sync, ...sessions, ...this.members.invited.values()]) {
       if (deadline.dueMs !== Infinity) this.#deadlines.set(deadline, deadline.dueMs + byMs)
     }
   }
 
   /** Sends all who wait to the next coordinator. */
-  abandon (out: Answers): void {
+  abandon (out: ReplySink): void {
     for (const { joining, syncing } of this.members) {
-      if (joining !== null) refuse(joining, out)
-      if (syncing !== null) refuse(syncing, out)
+      if (joining !== null) reject(joining, out)
+      if (syncing !== null) reject(syncing, out)
     }
   }
 
   // --- joining
 
   /** Answers the join now, or when its rebalance is complete. `newMemberId` is the one that a newcomer gets. */
-  join (request: JoinGroup, newMemberId: string, out: Answers, now: number): void {
-    if (!this.#supports(request)) refuseJoin(request, request.memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, out)
+  join (request: JoinGroup, newMemberId: string, out: ReplySink, now: number): void {
+    if (!this.#supports(request)) rejectJoin(request, request.memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, out)
     else if (request.memberId !== '') this.#joinKnown(request, out, now)
     else this.#joinNew(request, newMemberId, out, now)
   }
@@ -142,32 +142,32 @@ export class Group {
       request.protocols.some(({ name }) => this.members.isCommon(name, present))
   }
 
-  #joinNew (request: JoinGroup, memberId: string, out: Answers, now: number): void {
+  #joinNew (request: JoinGroup, memberId: string, out: ReplySink, now: number): void {
     const holder = request.instanceId === null ? undefined : this.members.staticMemberId(request.instanceId)
     if (holder !== undefined) this.#replaceStatic(request, this.members.get(holder)!, memberId, out, now)
-    else if (request.instanceId === null && request.memberIdRequired) this.#addPending(request, memberId, out, now)
+    else if (request.instanceId === null && request.memberIdRequired) this.#addInvited(request, memberId, out, now)
     else this.#add(request, memberId, out, now)
   }
 
-  #addPending (request: JoinGroup, memberId: string, out: Answers, now: number): void {
-    if (this.members.pending.size >= this.#config.membersMax) {
-      return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+  #addInvited (request: JoinGroup, memberId: string, out: ReplySink, now: number): void {
+    if (this.members.invited.size >= this.#config.membersMax) {
+      return rejectJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
     }
     const { sessionTimeoutMs } = request
     const awaitedMs = Math.min(this.#config.newcomerAwaitedMs, sessionTimeoutMs)
     const deadline = new Deadline(this.groupId, (out, now) => {
       if (this.members.stopAwaiting(memberId)) this.#deadlines.set(deadline, now + sessionTimeoutMs - awaitedMs)
-      else this.members.removePending(memberId)
+      else this.members.removeInvited(memberId)
       this.#maybeComplete(out, now)
     })
     this.#deadlines.set(deadline, now + awaitedMs)
-    this.members.addPending(memberId, deadline)
-    refuseJoin(request, memberId, ErrorCode.MEMBER_ID_REQUIRED, out)
+    this.members.addInvited(memberId, deadline)
+    rejectJoin(request, memberId, ErrorCode.MEMBER_ID_REQUIRED, out)
   }
 
-  #add (request: JoinGroup, memberId: string, out: Answers, now: number): void {
+  #add (request: JoinGroup, memberId: string, out: ReplySink, now: number): void {
     if (this.members.size >= this.#config.membersMax) {
-      return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+      return rejectJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
     }
     const member = this.#newMember(described(memberId, request))
     member.joining = caller(request)
@@ -182,24 +182,24 @@ export class Group {
     return new Member(saved, new Deadline(this.groupId, (out, now) => this.#endSession(saved.memberId, out, now)))
   }
 
-  #removePending (memberId: string): boolean {
-    const deadline = this.members.removePending(memberId)
+  #removeInvited (memberId: string): boolean {
+    const deadline = this.members.removeInvited(memberId)
     if (deadline !== undefined) this.#deadlines.clear(deadline)
     return deadline !== undefined
   }
 
-  #joinKnown (request: JoinGroup, out: Answers, now: number): void {
+  #joinKnown (request: JoinGroup, out: ReplySink, now: number): void {
     const { memberId } = request
-    if (request.instanceId === null && this.#removePending(memberId)) return this.#add(request, memberId, out, now)
-    const refusal = this.members.check(memberId, request.instanceId)
-    if (refusal !== ErrorCode.NONE) return refuseJoin(request, memberId, refusal, out)
+    if (request.instanceId === null && this.#removeInvited(memberId)) return this.#add(request, memberId, out, now)
+    const rejection = this.members.check(memberId, request.instanceId)
+    if (rejection !== ErrorCode.NONE) return rejectJoin(request, memberId, rejection, out)
     const member = this.members.get(memberId)!
     // A member that says nothing new missed an answer or was told of the rebalance twice. A leader that comes again wants one:
     // it saw something that changes the assignment.
     const isRepeat = member.matches(request) &&
       (this.state === 'CompletingRebalance' || (this.state === 'Stable' && this.members.leader !== memberId))
     if (isRepeat) {
-      this.#answerJoin(member, caller(request), out)
+      this.#respondToJoin(member, caller(request), out)
       this.#renew(member, now)
     } else {
       this.#rejoin(member, request, out)
@@ -208,7 +208,7 @@ export class Group {
   }
 
   /** A static member that lost its id (a restarted process) goes on in its old place; a process that still uses the old id is fenced. */
-  #replaceStatic (request: JoinGroup, old: Member, memberId: string, out: Answers, now: number): void {
+  #replaceStatic (request: JoinGroup, old: Member, memberId: string, out: ReplySink, now: number): void {
     const oldLeader = this.members.leader
     const member = this.#newMember({ ...described(memberId, request), assignment: old.assignment })
     member.isNew = false // it has no need to hurry: the session of its place has long begun
@@ -244,14 +244,14 @@ export class Group {
     return topics != null && before != null && topics.symmetricDifference(before).size > 0
   }
 
-  #rejoin (member: Member, request: JoinGroup, out: Answers): void {
+  #rejoin (member: Member, request: JoinGroup, out: ReplySink): void {
     // An earlier JoinGroup of this member was given up by its client, yet it is answered, like everything.
-    if (member.joining !== null) refuseJoin(member.joining, member.memberId, ErrorCode.REBALANCE_IN_PROGRESS, out)
-    this.members.change(member, () => member.update(toldBy(request)))
+    if (member.joining !== null) rejectJoin(member.joining, member.memberId, ErrorCode.REBALANCE_IN_PROGRESS, out)
+    this.members.change(member, () => member.update(joinSettingsOf(request)))
     member.joining = caller(request)
   }
 
-  #answerJoin (member: Member, to: Caller, out: Answers): void {
+  #respondToJoin (member: Member, to: Caller, out: ReplySink): void {
     const isLeader = this.members.leader === member.memberId
     out.tell(
       to.replyTo,
@@ -275,9 +275,9 @@ export class Group {
   // --- rebalancing
 
   /** Begins a rebalance, or ends the one under way if nobody is missing any more. */
-  #rebalance (out: Answers, now: number): void {
+  #rebalance (out: ReplySink, now: number): void {
     if (this.state === 'PreparingRebalance') return this.#maybeComplete(out, now)
-    if (this.state === 'CompletingRebalance') this.#answerSyncs(ErrorCode.REBALANCE_IN_PROGRESS, out, now)
+    if (this.state === 'CompletingRebalance') this.#respondToSyncs(ErrorCode.REBALANCE_IN_PROGRESS, out, now)
     this.#deadlines.clear(this.#sync)
     this.#awaitedSyncs.clear()
     const wasEmpty = this.state === 'Empty'
@@ -287,7 +287,7 @@ export class Group {
     else this.#deadlines.set(this.#join, now + this.members.rebalanceTimeoutMs)
   }
 
-  #waitForFirstMembers (out: Answers, now: number): void {
+  #waitForFirstMembers (out: ReplySink, now: number): void {
     const delayMs = this.#config.initialRebalanceDelayMs
     if (delayMs === 0) return this.#complete(out, now)
     this.#initialWaitMs = Math.max(this.members.rebalanceTimeoutMs - delayMs, 0)
@@ -296,14 +296,14 @@ export class Group {
   }
 
   /** The first rebalance of a group waits its time out, whoever is there. */
-  #maybeComplete (out: Answers, now: number): void {
+  #maybeComplete (out: ReplySink, now: number): void {
     if (this.state === 'PreparingRebalance' && this.#initialWaitMs === null && this.members.haveAllJoined) {
       this.#complete(out, now)
     }
   }
 
   /** Whoever has not joined by now is late. */
-  #endJoining (out: Answers, now: number): void {
+  #endJoining (out: ReplySink, now: number): void {
     assert(this.state === 'PreparingRebalance', 'only a rebalance has a join deadline')
     if (this.#newMemberAdded && this.#initialWaitMs !== null && this.#initialWaitMs > 0) {
       const delayMs = Math.min(this.#config.initialRebalanceDelayMs, this.#initialWaitMs)
@@ -316,7 +316,7 @@ export class Group {
   }
 
   /** Begins the next generation with the members that have joined. Static ones stay without joining, until their session ends. */
-  #complete (out: Answers, now: number): void {
+  #complete (out: ReplySink, now: number): void {
     this.#initialWaitMs = null
     this.#deadlines.clear(this.#join)
     for (const member of [...this.members]) {
@@ -336,7 +336,7 @@ export class Group {
       // A static member that is away knows nothing of this generation: its session alone says how long it keeps its place.
       if (member.joining === null) continue
       this.#awaitedSyncs.add(member.memberId)
-      this.#answerJoin(member, member.joining, out)
+      this.#respondToJoin(member, member.joining, out)
       member.joining = null
       member.isNew = false
       this.#renew(member, now)
@@ -353,20 +353,20 @@ export class Group {
 
   // --- the assignment
 
-  sync (request: SyncGroup, out: Answers, now: number): void {
-    const refusal = this.members.check(request.memberId, request.instanceId) || this.#checkGeneration(request)
-    if (refusal !== ErrorCode.NONE) return refuseSync(request, refusal, out)
+  sync (request: SyncGroup, out: ReplySink, now: number): void {
+    const rejection = this.members.check(request.memberId, request.instanceId) || this.#checkGeneration(request)
+    if (rejection !== ErrorCode.NONE) return rejectSync(request, rejection, out)
     const member = this.members.get(request.memberId)!
-    if (this.state === 'PreparingRebalance') return refuseSync(request, ErrorCode.REBALANCE_IN_PROGRESS, out)
+    if (this.state === 'PreparingRebalance') return rejectSync(request, ErrorCode.REBALANCE_IN_PROGRESS, out)
     if (this.#awaitedSyncs.delete(member.memberId) && this.#awaitedSyncs.size === 0) this.#deadlines.clear(this.#sync)
-    if (member.syncing !== null) refuseSync(member.syncing, ErrorCode.REBALANCE_IN_PROGRESS, out)
+    if (member.syncing !== null) rejectSync(member.syncing, ErrorCode.REBALANCE_IN_PROGRESS, out)
     member.syncing = caller(request)
     if (this.state === 'CompletingRebalance') {
       if (this.members.leader !== member.memberId) return
       this.#assign(request)
       this.state = 'Stable'
     }
-    this.#answerSyncs(ErrorCode.NONE, out, now)
+    this.#respondToSyncs(ErrorCode.NONE, out, now)
   }
 
   #checkGeneration (request: SyncGroup): number {
@@ -392,11 +392,11 @@ export class Group {
   }
 
   /** Answers all who wait for their assignment; their sessions, which rested meanwhile, begin anew. */
-  #answerSyncs (errorCode: number, out: Answers, now: number): void {
+  #respondToSyncs (errorCode: number, out: ReplySink, now: number): void {
     for (const member of this.members) {
       if (member.syncing === null) continue
       const { protocolType, protocolName } = this
-      if (errorCode !== ErrorCode.NONE) refuseSync(member.syncing, errorCode, out)
+      if (errorCode !== ErrorCode.NONE) rejectSync(member.syncing, errorCode, out)
       else {
         out.tell(
           member.syncing.replyTo,
@@ -409,7 +409,7 @@ export class Group {
   }
 
   /** Members that did not ask for their assignment in time go; if it was the leader, this frees the others. */
-  #endSyncing (out: Answers, now: number): void {
+  #endSyncing (out: ReplySink, now: number): void {
     assert(this.#awaitedSyncs.size > 0, 'the sync deadline goes with the last member it waits for')
     for (const memberId of [...this.#awaitedSyncs]) this.#remove(this.members.get(memberId)!, out)
     this.#rebalance(out, now)
@@ -419,8 +419,8 @@ export class Group {
 
   /** Returns the error code of the answer. */
   heartbeat ({ memberId, instanceId, generation }: Heartbeat, now: number): number {
-    const refusal = this.members.check(memberId, instanceId)
-    if (refusal !== ErrorCode.NONE) return refusal
+    const rejection = this.members.check(memberId, instanceId)
+    if (rejection !== ErrorCode.NONE) return rejection
     if (generation !== this.generation) return ErrorCode.ILLEGAL_GENERATION
     this.#keepSession(memberId, now)
     return this.state === 'PreparingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
@@ -435,42 +435,42 @@ export class Group {
     this.#deadlines.set(member.session, now + member.sessionTimeoutMs)
   }
 
-  #endSession (memberId: string, out: Answers, now: number): void {
+  #endSession (memberId: string, out: ReplySink, now: number): void {
     const member = this.members.get(memberId)
     if (member === undefined || member.isHeld) return
     this.#remove(member, out)
     this.#rebalance(out, now)
   }
 
-  leave ({ members }: LeaveGroup, out: Answers, now: number): Left['members'] {
+  leave ({ members }: LeaveGroup, out: ReplySink, now: number): Left['members'] {
     let mustRebalance = false
-    const answers = members.map(({ memberId, instanceId }) => {
-      const answer = (errorCode: number): Left['members'][number] => ({ memberId, instanceId, errorCode })
-      if (this.#removePending(memberId)) return answer(ErrorCode.NONE)
+    const replies = members.map(({ memberId, instanceId }) => {
+      const respond = (errorCode: number): Left['members'][number] => ({ memberId, instanceId, errorCode })
+      if (this.#removeInvited(memberId)) return respond(ErrorCode.NONE)
       // An administrator removes a static member by its instance id, without knowing its member id.
       const name = memberId === '' && instanceId !== null ? this.members.staticMemberId(instanceId) ?? '' : memberId
-      const refusal = this.members.check(name, instanceId)
-      if (refusal !== ErrorCode.NONE) return answer(refusal)
+      const rejection = this.members.check(name, instanceId)
+      if (rejection !== ErrorCode.NONE) return respond(rejection)
       this.#remove(this.members.get(name)!, out)
       mustRebalance = true
-      return answer(ErrorCode.NONE)
+      return respond(ErrorCode.NONE)
     })
     if (mustRebalance) this.#rebalance(out, now)
     else this.#maybeComplete(out, now)
-    return answers
+    return replies
   }
 
-  #remove (member: Member, out: Answers): void {
+  #remove (member: Member, out: ReplySink): void {
     this.#dismiss(member, ErrorCode.UNKNOWN_MEMBER_ID, out)
     this.members.remove(member)
   }
 
   /** Answers what the member still waits for. */
-  #dismiss (member: Member, errorCode: number, out: Answers): void {
+  #dismiss (member: Member, errorCode: number, out: ReplySink): void {
     if (member.joining !== null) {
-      refuseJoin(member.joining, errorCode === ErrorCode.UNKNOWN_MEMBER_ID ? '' : member.memberId, errorCode, out)
+      rejectJoin(member.joining, errorCode === ErrorCode.UNKNOWN_MEMBER_ID ? '' : member.memberId, errorCode, out)
     }
-    if (member.syncing !== null) refuseSync(member.syncing, errorCode, out)
+    if (member.syncing !== null) rejectSync(member.syncing, errorCode, out)
     member.joining = null
     member.syncing = null
     this.#deadlines.clear(member.session)
@@ -489,8 +489,8 @@ export class Group {
   ): number {
     const isAnonymous = isPart && memberId === '' && instanceId === null
     if ((this.state === 'Empty' || isAnonymous) && generation < 0) return ErrorCode.NONE
-    const refusal = this.members.check(memberId, instanceId)
-    if (refusal !== ErrorCode.NONE) return refusal
+    const rejection = this.members.check(memberId, instanceId)
+    if (rejection !== ErrorCode.NONE) return rejection
     if (generation !== this.generation) return ErrorCode.ILLEGAL_GENERATION
     // The member joined this generation, yet does not know its partitions: what it commits belongs to the one before. A producer would end for
     // good if it were told so; whoever gets the partitions reads their offsets later, and waits for its transaction.
@@ -512,5 +512,5 @@ export class Group {
 
 function described (memberId: string, request: JoinGroup): SavedMember {
   const { instanceId, clientId, clientHost } = request
-  return { memberId, instanceId, clientId, clientHost, ...toldBy(request), assignment: noBytes }
+  return { memberId, instanceId, clientId, clientHost, ...joinSettingsOf(request), assignment: noBytes }
 }

@@ -61,13 +61,13 @@ export class GroupsInMemory implements Actor {
   /** What is done after that: a group that has members takes no offsets from others. */
   #last: Move[] = []
   /** By the partitions, since the controller asked last: it is tried again when that asks again. */
-  #refused: Move[] = []
+  #rejected: Move[] = []
   #attempts = 0
   /** As it was written to the log last. */
-  #complaint = ''
+  #lastWarning = ''
   readonly #open = new Map<number, Move>()
   /** As it was asked last. */
-  #asked: HandOverGroups | undefined
+  #request: HandOverGroups | undefined
 
   constructor (options: GroupsInMemoryOptions) {
     this.#options = options
@@ -106,10 +106,10 @@ export class GroupsInMemory implements Actor {
 
   #handOver (request: HandOverGroups, out: Outbox): void {
     if (request.to.length === 0) return this.#giveUp(request, out)
-    this.#asked = request
+    this.#request = request
     if (this.#coordinator !== undefined) {
       if (!this.#fits(request.to.length)) {
-        return this.#complain(
+        return this.#warnOnce(
           {},
           'consumer groups stay in memory, as one partition of their topic would get too many of them; delete groups that nobody needs'
         )
@@ -120,11 +120,11 @@ export class GroupsInMemory implements Actor {
         if (changed !== undefined) this.#last.push({ kind: 'continue-group', groupId, changed })
       }
     }
-    if (this.#open.size === 0 && this.#refused.length > 0) {
+    if (this.#open.size === 0 && this.#rejected.length > 0) {
       this.#attempts++
-      this.#left.push(...this.#refused.splice(0))
+      this.#left.push(...this.#rejected.splice(0))
     }
-    this.#goOn(out)
+    this.#resume(out)
   }
 
   #end (out: Outbox): void {
@@ -138,7 +138,7 @@ export class GroupsInMemory implements Actor {
     this.#end(out)
     const groups = this.#table.groups.size
     if (groups > 0) {
-      this.#complain(
+      this.#warnOnce(
         { groups },
         'a partition of the topic of consumer groups was lost before they were in it: their offsets are lost'
       )
@@ -146,24 +146,24 @@ export class GroupsInMemory implements Actor {
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: true })
   }
 
-  #goOn (out: Outbox): void {
-    const { replyTo, correlation, to } = this.#asked!
+  #resume (out: Outbox): void {
+    const { replyTo, correlation, to } = this.#request!
     while (this.#left.length > 0 && this.#open.size < openMax) this.#move(this.#left.pop()!, to, out)
     if (this.#open.size > 0) return
-    const isOver = this.#refused.length === 0 || this.#attempts >= attemptsMax
-    if (this.#refused.length > 0) {
-      const groups = new Set(this.#refused.map(({ groupId }) => groupId))
+    const isOver = this.#rejected.length === 0 || this.#attempts >= attemptsMax
+    if (this.#rejected.length > 0) {
+      const groups = new Set(this.#rejected.map(({ groupId }) => groupId))
       const text = `cannot move offsets of consumer groups into their topic; ${
         isOver ? 'they are lost' : 'trying again'
       }`
-      this.#complain({ commits: this.#refused.length, groups: [...groups].slice(0, 10) }, text)
+      this.#warnOnce({ commits: this.#rejected.length, groups: [...groups].slice(0, 10) }, text)
     }
     if (!isOver) return
     // As soon as the topic is open it has newer offsets: nothing may be written into it after this.
-    this.#refused = []
+    this.#rejected = []
     if (this.#last.length > 0) {
       this.#left = this.#last.splice(0)
-      return this.#goOn(out)
+      return this.#resume(out)
     }
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: false })
   }
@@ -179,10 +179,10 @@ export class GroupsInMemory implements Actor {
   }
 
   /** The controller asks every second: the same is said once. */
-  #complain (fields: Readonly<Record<string, unknown>>, text: string): void {
-    const complaint = JSON.stringify([fields, text])
-    if (complaint !== this.#complaint) this.#options.warn(fields, text)
-    this.#complaint = complaint
+  #warnOnce (fields: Readonly<Record<string, unknown>>, text: string): void {
+    const lastWarning = JSON.stringify([fields, text])
+    if (lastWarning !== this.#lastWarning) this.#options.warn(fields, text)
+    this.#lastWarning = lastWarning
   }
 
   #moved ({ correlation }: Reply, errorCodes: readonly number[], out: Outbox): void {
@@ -190,8 +190,8 @@ export class GroupsInMemory implements Actor {
     if (move === undefined) return
     this.#open.delete(correlation)
     // What was taken of it may be committed again.
-    if (errorCodes.some(errorCode => errorCode !== ErrorCode.NONE)) this.#refused.push(move)
-    this.#goOn(out)
+    if (errorCodes.some(errorCode => errorCode !== ErrorCode.NONE)) this.#rejected.push(move)
+    this.#resume(out)
   }
 
   #move (move: Move, to: readonly ActorId[], out: Outbox): void {

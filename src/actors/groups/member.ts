@@ -18,7 +18,7 @@ export const objectBytes = 512
 const protocolBytes = 128
 
 /** What a JoinGroup says of a member. */
-type Told = Pick<SavedMember, 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'protocols'>
+type JoinSettings = Pick<SavedMember, 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'protocols'>
 
 export class Member {
   readonly memberId: string
@@ -48,7 +48,7 @@ export class Member {
     this.update(saved)
   }
 
-  update ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: Told): void {
+  update ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinSettings): void {
     this.sessionTimeoutMs = sessionTimeoutMs
     this.rebalanceTimeoutMs = rebalanceTimeoutMs
     this.protocols = new Map(protocols)
@@ -87,7 +87,7 @@ export class Member {
 }
 
 /** Copies the bytes of a JoinGroup, which only lends them. */
-export function toldBy ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinGroup): Told {
+export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinGroup): JoinSettings {
   return {
     sessionTimeoutMs,
     rebalanceTimeoutMs: Math.max(rebalanceTimeoutMs, 0),

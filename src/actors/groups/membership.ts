@@ -12,7 +12,7 @@ export class Membership {
   readonly #static = new Map<string, string>()
   /** Protocol name → how many members support it. */
   readonly #supporters = new Map<string, number>()
-  readonly #pending = new Map<string, Deadline>()
+  readonly #invited = new Map<string, Deadline>()
   /** Of those, the ones that a rebalance waits for. */
   readonly #awaited = new Set<string>()
   readonly #usage: Usage
@@ -43,8 +43,8 @@ export class Membership {
     return this.#members.values()
   }
   /** Newcomers that were told their id and have not come again with it; each until its deadline. */
-  get pending (): ReadonlyMap<string, Deadline> {
-    return this.#pending
+  get invited (): ReadonlyMap<string, Deadline> {
+    return this.#invited
   }
   staticMemberId (instanceId: string): string | undefined {
     return this.#static.get(instanceId)
@@ -65,20 +65,20 @@ export class Membership {
     return this.#members.has(memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
   }
 
-  addPending (memberId: string, deadline: Deadline): void {
-    this.#pending.set(memberId, deadline)
+  addInvited (memberId: string, deadline: Deadline): void {
+    this.#invited.set(memberId, deadline)
     this.#awaited.add(memberId)
     this.#usage.bytes += objectBytes
     this.#usage.members++
   }
 
   /** Returns its deadline, or undefined if there is no such newcomer. */
-  removePending (memberId: string): Deadline | undefined {
-    const deadline = this.#pending.get(memberId)
+  removeInvited (memberId: string): Deadline | undefined {
+    const deadline = this.#invited.get(memberId)
     if (deadline === undefined) return undefined
     this.#usage.bytes -= objectBytes
     this.#usage.members--
-    this.#pending.delete(memberId)
+    this.#invited.delete(memberId)
     this.#awaited.delete(memberId)
     return deadline
   }

@@ -7,7 +7,7 @@ import type { TopicId } from '../../base/domain/ids.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'
-import { type Answers, refuse } from './answers.ts'
+import { type ReplySink, reject } from './answers.ts'
 import { Usage } from './budget.ts'
 import { CommittedOffsets } from './committed-offsets.ts'
 import type { GroupEntry } from './group-entry.ts'
@@ -31,7 +31,7 @@ export class OffsetFetches {
   readonly #options: OffsetFetchesOptions
   /** Each with its time. */
   readonly #waiting = new Map<OffsetFetch, Deadline>()
-  /** As of the last look, see {@link PendingOffsets.endedCount}. */
+  /** As of the last look, see {@link StagedOffsets.endedCount}. */
   #endedCount = 0
 
   constructor (options: OffsetFetchesOptions) {
@@ -42,8 +42,8 @@ export class OffsetFetches {
   fetch (request: OffsetFetch, out: Outbox, now: number): void {
     const { deadlines, decisions, waitingMax } = this.#options
     decisions.read((known, out) => {
-      if (!known) return refuse(request, out)
-      if (!this.#isPending(request) || this.#waiting.size >= waitingMax) return this.#answer(request, out)
+      if (!known) return reject(request, out)
+      if (!this.#hasStagedOffsets(request) || this.#waiting.size >= waitingMax) return this.#respond(request, out)
       const deadline = new Deadline('', out => this.#end(request, out))
       this.#waiting.set(request, deadline)
       deadlines.set(deadline, now + waitMs)
@@ -52,35 +52,35 @@ export class OffsetFetches {
 
   /** Transactions may have ended. */
   settle (out: Outbox): void {
-    const { deadlines, table: { pending: { endedCount } } } = this.#options
+    const { deadlines, table: { staged: { endedCount } } } = this.#options
     if (endedCount === this.#endedCount) return
     this.#endedCount = endedCount
     for (const [request, deadline] of this.#waiting) {
-      if (this.#isPending(request)) continue
+      if (this.#hasStagedOffsets(request)) continue
       deadlines.clear(deadline)
       this.#end(request, out)
     }
   }
 
   deposed (out: Outbox): void {
-    for (const request of this.#waiting.keys()) refuse(request, out)
+    for (const request of this.#waiting.keys()) reject(request, out)
   }
 
-  #isPending ({ groups }: OffsetFetch): boolean {
-    const { pending } = this.#options.table
+  #hasStagedOffsets ({ groups }: OffsetFetch): boolean {
+    const { staged } = this.#options.table
     return groups.some(({ groupId, topics }) =>
-      pending.has(groupId) &&
+      staged.has(groupId) &&
       (topics === null ||
-        topics.some(({ id, partitions }) => partitions.some(partition => pending.hasPartition(groupId, id, partition))))
+        topics.some(({ id, partitions }) => partitions.some(partition => staged.hasPartition(groupId, id, partition))))
     )
   }
 
-  #end (request: OffsetFetch, out: Answers): void {
+  #end (request: OffsetFetch, out: ReplySink): void {
     this.#waiting.delete(request)
-    this.#answer(request, out)
+    this.#respond(request, out)
   }
 
-  #answer ({ replyTo, correlation, groups, requiresStable = false }: OffsetFetch, out: Answers): void {
+  #respond ({ replyTo, correlation, groups, requiresStable = false }: OffsetFetch, out: ReplySink): void {
     const reply: OffsetsFetched = {
       kind: 'offsets-fetched',
       correlation,
@@ -90,21 +90,21 @@ export class OffsetFetches {
   }
 
   #fetchGroup (
-    { groupId, topics: asked, isPartial }: OffsetFetch['groups'][number],
+    { groupId, topics: requested, isPartial }: OffsetFetch['groups'][number],
     requiresStable: boolean
   ): FetchedGroup {
-    const { groups, pending } = this.#options.table
+    const { groups, staged } = this.#options.table
     const offsets = groups.get(groupId)?.offsets ?? noOffsets
     const isUnstable = (id: TopicId, partition: number): boolean =>
-      requiresStable && pending.hasPartition(groupId, id, partition)
-    const topics = offsets.fetch(asked).map(({ id, partitions }) => ({
+      requiresStable && staged.hasPartition(groupId, id, partition)
+    const topics = offsets.fetch(requested).map(({ id, partitions }) => ({
       id,
       partitions: partitions.map(row => isUnstable(id, row.partition) ? { ...row, ...unstable } : row)
     }))
     const lacks = isPartial || topics.some(({ partitions }) => partitions.some(({ offset }) => offset === -1))
     const found = new Set(topics.map(({ id }) => id))
     const others = lacks
-      ? [...pending.topics([groupId]).union(new Set(offsets.topics))].filter(id => !found.has(id))
+      ? [...staged.topics([groupId]).union(new Set(offsets.topics))].filter(id => !found.has(id))
       : []
     return { groupId, errorCode: ErrorCode.NONE, topics, others }
   }

@@ -6,14 +6,14 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
-import { refuse } from './answers.ts'
+import { reject } from './answers.ts'
 import { type Budget, Usage } from './budget.ts'
 import { offsetBytes as committedBytes } from './committed-offsets.ts'
 import type { GroupEntry, SavedOffset } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import { type Caller, objectBytes, textBytes } from './member.ts'
 import type { CommittedGroup, GroupReply, ListCommitted, OffsetCommit, OffsetDelete } from './messages.ts'
-import { pendingBytes } from './pending-offsets.ts'
+import { stagedOffsetBytes } from './pending-offsets.ts'
 import { topicsRead } from './subscription.ts'
 import type { JoinedCommit } from './transaction-offsets.ts'
 
@@ -38,8 +38,8 @@ export class OffsetRequests {
     this.#budget = budget
   }
 
-  /** @param refusal  why the group takes no commit from this member, 0 if it does */
-  commit (request: OffsetCommit | JoinedCommit, refusal: number, at: number, out: Outbox): void {
+  /** @param rejection  why the group takes no commit from this member, 0 if it does */
+  commit (request: OffsetCommit | JoinedCommit, rejection: number, at: number, out: Outbox): void {
     const { groupId, correlation } = request
     const transaction = 'transaction' in request ? request.transaction : undefined
     const added = new Usage()
@@ -47,15 +47,15 @@ export class OffsetRequests {
     const group = this.#table.groups.get(groupId)
     // What a transaction commits lies beside what is committed now.
     const present = transaction === undefined ? group?.offsets : undefined
-    const offsetBytes = transaction === undefined ? committedBytes : pendingBytes
+    const offsetBytes = transaction === undefined ? committedBytes : stagedOffsetBytes
     const errorCodes: number[] = []
     const committed: Array<[TopicId, SavedOffset[]]> = []
     for (const { id, partitions } of request.topics) {
       const offsets: SavedOffset[] = []
       for (const { partition, offset, leaderEpoch, metadata } of partitions) {
-        const errorCode = refusal === ErrorCode.NONE
+        const errorCode = rejection === ErrorCode.NONE
           ? this.#admit(present?.metadataBytes(id, partition), metadata ?? '', offsetBytes, size)
-          : refusal
+          : rejection
         if (errorCode === ErrorCode.NONE) offsets.push([partition, offset, leaderEpoch, metadata ?? ''])
         errorCodes.push(errorCode)
       }
@@ -78,7 +78,7 @@ export class OffsetRequests {
       [{ kind: 'offsets-pending', ...fields, ...transaction }],
       added,
       request,
-      () => this.#table.pending.isOpen(producerId, number) ? reply : ended,
+      () => this.#table.staged.isOpen(producerId, number) ? reply : ended,
       out
     )
   }
@@ -108,14 +108,14 @@ export class OffsetRequests {
 
   list ({ replyTo, correlation, partitionsMax }: ListCommitted, out: Outbox): void {
     const groups: CommittedGroup[] = []
-    let room = partitionsMax
+    let remaining = partitionsMax
     let omitted = 0
     for (const [groupId, { changed, offsets }] of this.#table.groups) {
       if (offsets.isEmpty) continue
       const { partitionCount } = offsets
-      if (partitionCount > room) omitted++
+      if (partitionCount > remaining) omitted++
       else {
-        room -= partitionCount
+        remaining -= partitionCount
         groups.push({ groupId, subscribed: topicsRead(changed), topics: offsets.list() })
       }
     }
@@ -145,7 +145,7 @@ export class OffsetRequests {
     this.#decisions.decide(entries, (committed, out) => {
       this.#budget.undecided.change(added, -1)
       if (committed) out.tell(caller.replyTo, reply())
-      else refuse(caller, out)
+      else reject(caller, out)
     }, out)
   }
 }

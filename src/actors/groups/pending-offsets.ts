@@ -12,22 +12,22 @@
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { OpenTransactions } from '../participants/outcomes.ts'
 import type { Usage } from './budget.ts'
-import type { OffsetsEnded, OffsetsPending, OffsetsSaved, SavedOffset } from './group-entry.ts'
+import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './group-entry.ts'
 
 /** Producers whose last ended transaction is remembered. The one that ended longest ago is forgotten: its late requests are refused by the coordinator. */
 const endedMax = 50_000
 /** It is also forgotten after as long as its transactional id is. */
 const endedMsMax = 7 * 24 * 3_600_000
 /** What an offset costs besides its metadata: an estimate. */
-export const pendingBytes = 128
+export const stagedOffsetBytes = 128
 
-interface PendingOffset {
+interface StagedOffset {
   readonly topic: TopicId
   readonly offset: SavedOffset
 }
 
 /** Of one partition: by producer, the newest last. */
-type Producers = Map<number, PendingOffset>
+type Producers = Map<number, StagedOffset>
 
 interface OpenTransaction {
   readonly epoch: number
@@ -50,7 +50,7 @@ type SavedGroupOffsets = readonly [
 ]
 /** Versions before 0.2 neither write nor read the time. */
 type SavedEnd = readonly [producerId: number, number: number, at?: number]
-export type SavedPending = readonly [
+export type SavedStaged = readonly [
   transactions: readonly SavedTransaction[],
   groups: readonly SavedGroupOffsets[],
   ended: readonly SavedEnd[]
@@ -58,7 +58,7 @@ export type SavedPending = readonly [
 
 const keyOf = (topic: TopicId, partition: number): string => `${topic}/${partition}`
 
-export class PendingOffsets implements OpenTransactions {
+export class StagedOffsets implements OpenTransactions {
   /** By group, and by topic and partition. */
   readonly #groups = new Map<string, Map<string, Producers>>()
   /** By producer: each has one transaction at a time. */
@@ -69,7 +69,7 @@ export class PendingOffsets implements OpenTransactions {
   /** Grows with each offset that is pending no more: for those who wait for that. */
   endedCount = 0
 
-  constructor (usage: Usage, [transactions, groups, ended]: SavedPending = [[], [], []]) {
+  constructor (usage: Usage, [transactions, groups, ended]: SavedStaged = [[], [], []]) {
     this.#usage = usage
     this.#ended = new Map(ended.map(end => [end[0], end]))
     for (const [producerId, epoch, number, at, groups] of transactions) {
@@ -134,7 +134,7 @@ export class PendingOffsets implements OpenTransactions {
   }
 
   /** @returns false: the transaction has ended */
-  add ({ id, at, producerId, epoch, number, topics }: OffsetsPending): boolean {
+  add ({ id, at, producerId, epoch, number, topics }: OffsetsStaged): boolean {
     const open = this.#transactions.get(producerId)
     if (this.hasEnded(producerId, number) || (open !== undefined && open.number > number)) return false
     // Its coordinator began a later one, so the marker was lost, and nobody knows the outcome.
@@ -181,12 +181,12 @@ export class PendingOffsets implements OpenTransactions {
   deleteTopic (topic: TopicId): void {
     for (const [id, partitions] of this.#groups) {
       for (const [key, producers] of partitions) {
-        for (const [producerId, pending] of producers) if (pending.topic === topic) this.#remove(id, key, producerId)
+        for (const [producerId, staged] of producers) if (staged.topic === topic) this.#remove(id, key, producerId)
       }
     }
   }
 
-  save (): SavedPending {
+  save (): SavedStaged {
     return [
       Array.from(
         this.#transactions,
@@ -206,15 +206,15 @@ export class PendingOffsets implements OpenTransactions {
     ]
   }
 
-  #close (producerId: number, isCommit: boolean): ReturnType<PendingOffsets['end']> {
+  #close (producerId: number, isCommit: boolean): ReturnType<StagedOffsets['end']> {
     const { groups } = this.#transactions.get(producerId)!
     this.#transactions.delete(producerId)
-    const committed: Array<ReturnType<PendingOffsets['end']>[number]> = []
+    const committed: Array<ReturnType<StagedOffsets['end']>[number]> = []
     for (const id of groups) {
       for (const [key, producers] of this.#groups.get(id) ?? []) {
-        const pending = producers.get(producerId)
-        if (pending === undefined) continue
-        if (isCommit) committed.push({ id, topic: pending.topic, committed: pending.offset })
+        const staged = producers.get(producerId)
+        if (staged === undefined) continue
+        if (isCommit) committed.push({ id, topic: staged.topic, committed: staged.offset })
         // What others have pending for the partition since before is older than what is committed now.
         for (const other of isCommit ? [...producers.keys()] : [producerId]) {
           this.#remove(id, key, other)
@@ -225,29 +225,29 @@ export class PendingOffsets implements OpenTransactions {
     return committed
   }
 
-  #put (id: string, producerId: number, pending: PendingOffset): void {
-    const key = keyOf(pending.topic, pending.offset[0])
+  #put (id: string, producerId: number, staged: StagedOffset): void {
+    const key = keyOf(staged.topic, staged.offset[0])
     this.#remove(id, key, producerId)
     const partitions = this.#groups.get(id) ?? new Map<string, Producers>()
     const producers: Producers = partitions.get(key) ?? new Map()
-    this.#groups.set(id, partitions.set(key, producers.set(producerId, pending)))
-    this.#count(pending, 1)
+    this.#groups.set(id, partitions.set(key, producers.set(producerId, staged)))
+    this.#count(staged, 1)
   }
 
   #remove (id: string, key: string, producerId: number): void {
     const partitions = this.#groups.get(id)
     const producers = partitions?.get(key)
-    const pending = producers?.get(producerId)
-    if (pending === undefined) return
-    this.#count(pending, -1)
+    const staged = producers?.get(producerId)
+    if (staged === undefined) return
+    this.#count(staged, -1)
     this.endedCount++
     producers!.delete(producerId)
     if (producers!.size === 0) partitions!.delete(key)
     if (partitions!.size === 0) this.#groups.delete(id)
   }
 
-  #count ({ offset: [, , , metadata] }: PendingOffset, sign: 1 | -1): void {
+  #count ({ offset: [, , , metadata] }: StagedOffset, sign: 1 | -1): void {
     this.#usage.committedPartitions += sign
-    this.#usage.bytes += sign * (pendingBytes + Buffer.byteLength(metadata))
+    this.#usage.bytes += sign * (stagedOffsetBytes + Buffer.byteLength(metadata))
   }
 }

@@ -13,7 +13,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
-import type { Outbox, Question, Reply } from '../../runtime/actor.ts'
+import type { Outbox, RequestBody, Reply } from '../../runtime/actor.ts'
 import { hangingPace, Outcomes } from '../participants/outcomes.ts'
 import type {
   JoinTransaction,
@@ -22,14 +22,14 @@ import type {
   TransactionJoined,
   WriteMarkers
 } from '../transactions/messages.ts'
-import { refuse } from './answers.ts'
-import type { GroupEntry, OffsetsEnded, OffsetsPending } from './group-entry.ts'
+import { reject } from './answers.ts'
+import type { GroupEntry, OffsetsEnded, OffsetsStaged } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './messages.ts'
 
 /** A commit waits at most this long. The coordinator gets less, so that its answer arrives. */
 const heldMsMax = 6000
-const askMs = 5000
+const joinTimeoutMs = 5000
 const coordinatorMs = 4000
 /** Producers whose newest connection is known. The one that was heard longest ago is forgotten. */
 const connectionsMax = 50_000
@@ -44,7 +44,7 @@ export interface GroupsPlace {
 
 /** Its transaction is known, and this partition takes part in it. */
 export interface JoinedCommit extends OffsetCommit {
-  readonly transaction: Pick<OffsetsPending, 'producerId' | 'epoch' | 'number'>
+  readonly transaction: Pick<OffsetsStaged, 'producerId' | 'epoch' | 'number'>
 }
 
 export interface TransactionOffsetsOptions {
@@ -63,7 +63,7 @@ export interface TransactionOffsetsOptions {
 export class TransactionOffsets {
   readonly #options: TransactionOffsetsOptions
   /** By the question that is open for it. */
-  readonly #asked = new Map<number, TransactionOffsetCommit>()
+  readonly #inFlight = new Map<number, TransactionOffsetCommit>()
   /** The newest connection over which a producer was heard. */
   readonly #connections = new Map<number, number>()
   readonly #outcomes: Outcomes | undefined
@@ -79,13 +79,13 @@ export class TransactionOffsets {
     }
   }
 
-  /** Asks the transaction's coordinator, whose answer goes to {@link answered}. */
+  /** Asks the transaction's coordinator, whose answer goes to {@link onReply}. */
   join (request: TransactionOffsetCommit, out: Outbox): void {
     const { place, waitingMax } = this.#options
-    if (place === undefined) return refuse(request, out)
-    if (this.#asked.size >= waitingMax) return answerAll(request, ErrorCode.CONCURRENT_TRANSACTIONS, out)
+    if (place === undefined) return reject(request, out)
+    if (this.#inFlight.size >= waitingMax) return respondToAll(request, ErrorCode.CONCURRENT_TRANSACTIONS, out)
     const { transactionalId, producerId, epoch, adds } = request
-    const question: Question<JoinTransaction> = {
+    const body: RequestBody<JoinTransaction> = {
       kind: 'join-transaction',
       transactionalId,
       producerId,
@@ -95,10 +95,10 @@ export class TransactionOffsets {
       adds,
       waitMs: coordinatorMs
     }
-    this.#asked.set(
+    this.#inFlight.set(
       out.ask<AskLeader>(
         place.network,
-        { kind: 'ask-leader', place: { transactionalId }, question, waitMs: askMs },
+        { kind: 'ask-leader', place: { transactionalId }, body, waitMs: joinTimeoutMs },
         heldMsMax
       ),
       request
@@ -106,20 +106,20 @@ export class TransactionOffsets {
   }
 
   /** @returns false: this is no answer to a question of it; a commit, if it may go on to its group */
-  answered (reply: Reply, out: Outbox, now: number): boolean | JoinedCommit {
-    const request = this.#asked.get(reply.correlation)
-    if (request === undefined) return this.#outcomes?.answered(reply, this.#options.table.pending, out, now) === true
-    this.#asked.delete(reply.correlation)
+  onReply (reply: Reply, out: Outbox, now: number): boolean | JoinedCommit {
+    const request = this.#inFlight.get(reply.correlation)
+    if (request === undefined) return this.#outcomes?.onReply(reply, this.#options.table.staged, out, now) === true
+    this.#inFlight.delete(reply.correlation)
     const { errorCode, number, missing }: Pick<TransactionJoined, 'errorCode' | 'number' | 'missing'> =
       reply.kind === 'transaction-joined'
         ? reply as TransactionJoined
         : { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, number: 0, missing: [] }
-    const refusal = errorCode === ErrorCode.NONE && missing.length > 0
+    const rejection = errorCode === ErrorCode.NONE && missing.length > 0
       ? ErrorCode.TRANSACTION_ABORTABLE
       : errorForProducer(errorCode)
-    if (refusal !== ErrorCode.NONE) answerAll(request, refusal, out)
+    if (rejection !== ErrorCode.NONE) respondToAll(request, rejection, out)
     // Older producers keep their identity, so this may be of an earlier transaction, which must not put its offsets into the present one.
-    else if (!this.#hear(request)) answerAll(request, ErrorCode.NETWORK_EXCEPTION, out)
+    else if (!this.#acceptConnection(request)) respondToAll(request, ErrorCode.NETWORK_EXCEPTION, out)
     else {
       const { producerId, epoch } = request
       return { ...request, kind: 'offset-commit', transaction: { producerId, epoch, number } }
@@ -128,7 +128,7 @@ export class TransactionOffsets {
   }
 
   /** @returns false: the producer has a newer connection, or may have had one to an earlier coordinator */
-  #hear ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
+  #acceptConnection ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
     // Producers whose commit adds the partition get a new epoch with each transaction, which fences late requests.
     if (connection < (this.#connections.get(producerId) ?? (adds ? 0 : this.#options.inheritedAtMs))) return false
     this.#connections.delete(producerId)
@@ -139,10 +139,10 @@ export class TransactionOffsets {
 
   /** Each marker counts once for its number. Answered when all of them are committed. */
   end (request: WriteMarkers, at: number, out: Outbox): void {
-    const { decisions, table: { pending } } = this.#options
+    const { decisions, table: { staged } } = this.#options
     const { correlation, markers, replyTo } = request
     const entries = markers
-      .filter(({ producerId, number }) => !pending.hasEnded(producerId, number))
+      .filter(({ producerId, number }) => !staged.hasEnded(producerId, number))
       .map(({ producerId, number, isCommit }): OffsetsEnded => ({
         kind: 'offsets-ended',
         producerId,
@@ -157,24 +157,24 @@ export class TransactionOffsets {
           correlation,
           errorCodes: markers.map(() => ErrorCode.NONE)
         })
-      } else refuse(request, out)
+      } else reject(request, out)
     }
     if (entries.length === 0) done(true, out)
     else decisions.decide(entries, done, out)
   }
 
   /** Looks for transactions that hang: their coordinator has lost them, or this partition their marker. Call it now and then. */
-  look (out: Outbox, now: number): void {
-    const { table: { pending }, wallMs } = this.#options
-    for (const producerId of pending.openSince(wallMs(now) - hangingPace.openMsMax)) {
-      this.#outcomes?.search(producerId, pending, out)
+  checkHanging (out: Outbox, now: number): void {
+    const { table: { staged }, wallMs } = this.#options
+    for (const producerId of staged.openSince(wallMs(now) - hangingPace.openMsMax)) {
+      this.#outcomes?.search(producerId, staged, out)
     }
   }
 
   /** @param outcome  of the producer's newest transaction; undefined: nobody knows one */
   #found (producerId: number, outcome: OutcomeKnown | undefined, at: number, out: Outbox): void {
-    const { decisions, table: { pending } } = this.#options
-    const number = pending.openFrom(producerId)!
+    const { decisions, table: { staged } } = this.#options
+    const number = staged.openFrom(producerId)!
     const isIt = outcome?.number === number
     if (isIt && outcome.outcome === 'open') return
     // If there has been another one since, nobody knows how this one ended.
@@ -187,11 +187,15 @@ export class TransactionOffsets {
 
   /** Clients send again what waits. */
   deposed (out: Outbox): void {
-    for (const request of this.#asked.values()) refuse(request, out)
+    for (const request of this.#inFlight.values()) reject(request, out)
   }
 }
 
-function answerAll ({ replyTo, correlation, topics }: TransactionOffsetCommit, errorCode: number, out: Outbox): void {
+function respondToAll (
+  { replyTo, correlation, topics }: TransactionOffsetCommit,
+  errorCode: number,
+  out: Outbox
+): void {
   out.tell<OffsetsCommitted>(replyTo, {
     kind: 'offsets-committed',
     correlation,

@@ -18,7 +18,7 @@ import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from './job-parts.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
-import { Unanswered } from './unanswered.ts'
+import { OpenRequests } from './unanswered.ts'
 
 const claimsMax = 100_000
 /** Of the bodies in one answer; a larger one comes alone. */
@@ -69,7 +69,7 @@ export class Claims {
   /** Tubes with a job, or without a pause, that they did not have before. */
   #fresh = new Set<Tube<Claim>>()
   /** Not answered. */
-  readonly #open = new Unanswered<ClaimJobs | ClaimJob>()
+  readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
 
   constructor (options: ClaimsOptions) {
@@ -95,9 +95,9 @@ export class Claims {
     if (this.#isRepeated(request, out)) return
     // It could not be told whether there is a job.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
-      return this.#answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
-    if (this.#isFull(names)) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const tubes = names.map(name => this.#options.tubes().get(name))
     const claim: Claim = {
       request,
@@ -127,7 +127,7 @@ export class Claims {
   takeOne (request: ClaimJob, row: number, out: Outbox): void {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
-    if (this.#isFull([])) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    if (this.#isFull([])) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const claim: Claim = {
       request,
       tubes: [],
@@ -161,7 +161,7 @@ export class Claims {
   }
 
   /** A job of the tube is ready, or its pause is over. */
-  look (tube: Tube<Claim>, out: Outbox): void {
+  markReady (tube: Tube<Claim>, out: Outbox): void {
     if (tube.waiting.size === 0) return
     this.#fresh.add(tube)
     out.turnEnd()
@@ -189,7 +189,7 @@ export class Claims {
     this.#fresh.clear()
     this.#picked = []
     for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
-    for (const request of this.#open.takeAll()) answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
   }
 
   #isFull (names: readonly string[]): boolean {
@@ -213,10 +213,10 @@ export class Claims {
     const again = reservations.with(request.token)
     if (again.length === 0) return false
     // Its time is over, perhaps: that is being written.
-    const underWay = again.find(({ row }) => busy.has(row))
+    const inFlight = again.find(({ row }) => busy.has(row))
     const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
-    if (underWay !== undefined) {
-      busy.wait(underWay.row, retake)
+    if (inFlight !== undefined) {
+      busy.wait(inFlight.row, retake)
       return true
     }
     reservations.restart(request.token, deadlineOf)
@@ -234,7 +234,7 @@ export class Claims {
         ) return retake()
         reservations.restart(request.token, deadlineOf)
         const isRead = rows.every((_, i) => read[i] !== undefined)
-        this.#answer(
+        this.#respond(
           request,
           isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
           isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [],
@@ -269,7 +269,7 @@ export class Claims {
     claim.awaitedRow = row
     busy.wait(row, () => {
       claim.awaitedRow = -1
-      for (const tube of claim.tubes) this.look(tube, out)
+      for (const tube of claim.tubes) this.markReady(tube, out)
     })
     return -1
   }
@@ -296,7 +296,7 @@ export class Claims {
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
     if (body === undefined) replica.cannotRead(rows.place(row).segment as Offset, out)
     busy.free(row, out)
-    this.#goOn(claim, out)
+    this.#resume(claim, out)
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
@@ -306,12 +306,12 @@ export class Claims {
     entries.change(row, { state: RowState.reserved, token, attempts }, () => {
       claim.open--
       claim.jobs.push({ ...describe(row, store()), body })
-      this.#goOn(claim, out)
+      this.#resume(claim, out)
     })
   }
 
   /** Something that was on its way has come, or will not. */
-  #goOn (claim: Claim, out: Outbox): void {
+  #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
     // They may have been dropped and made anew.
@@ -320,7 +320,7 @@ export class Claims {
     }
     for (const tube of claim.tubes) {
       tube.waiting.add(claim)
-      this.look(tube, out)
+      this.markReady(tube, out)
     }
   }
 
@@ -333,14 +333,14 @@ export class Claims {
     else if (jobs.length > 0) {
       // The first jobs may have been committed long before the last ones.
       reservations.restart(request.token, deadlineOf)
-      return this.#answer(request, ErrorCode.NONE, jobs, out)
+      return this.#respond(request, ErrorCode.NONE, jobs, out)
     }
     // That there is nothing is true only while this replica leads, and once the claims that took the last jobs are
     // committed.
-    const answerNothing = (): void => confirm(out, () => this.#answer(request, ErrorCode.NONE, [], out))
+    const respondEmpty = (): void => confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
     const row = claim.tubes.map(tube => tube.lastPicked('ready')).find(row => busy.has(row))
-    if (row === undefined) answerNothing()
-    else busy.wait(row, answerNothing)
+    if (row === undefined) respondEmpty()
+    else busy.wait(row, respondEmpty)
   }
 
   #forget (claim: Claim): void {
@@ -349,8 +349,8 @@ export class Claims {
     for (const tube of claim.tubes) this.#options.tubes().drop(tube)
   }
 
-  #answer (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
-    if (this.#open.delete(request)) answer(request, errorCode, jobs, out)
+  #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
+    if (this.#open.delete(request)) respond(request, errorCode, jobs, out)
   }
 
   #leave (claim: Claim): void {
@@ -358,7 +358,7 @@ export class Claims {
   }
 }
 
-function answer (
+function respond (
   { replyTo, correlation }: ClaimJobs | ClaimJob,
   errorCode: number,
   jobs: readonly ClaimedJob[],

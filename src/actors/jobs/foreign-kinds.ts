@@ -11,9 +11,9 @@ import {
   optional
 } from '../../base/encoding/guards.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
-import { foreignKind as kind } from '../../replica/foreign-kind.ts'
-import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
-import { ownIdBytesMax, ttrMsMax } from './messages.ts'
+import { remoteKind as kind } from '../../replica/foreign-kind.ts'
+import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
+import { idempotencyKeyBytesMax, ttrMsMax } from './messages.ts'
 import type {
   AbandonJobs,
   ClaimedJob,
@@ -41,7 +41,7 @@ import type {
   UseTubes
 } from './messages.ts'
 
-type Answer = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed
+type RemoteReply = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed
 
 /** More than anybody asks for at once: what is longer is garbage. */
 const listMax = 1_000_000
@@ -57,15 +57,15 @@ const isTubeOrNone: Guard<string> = (value): value is string => value === '' || 
 const isState = oneOf<JobState>('ready', 'delayed', 'reserved', 'buried')
 const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
-const isOwnId: Guard<string> = (value): value is string =>
-  typeof value === 'string' && Buffer.byteLength(value) <= ownIdBytesMax
+const isIdempotencyKey: Guard<string> = (value): value is string =>
+  typeof value === 'string' && Buffer.byteLength(value) <= idempotencyKeyBytesMax
 
 const newJob: Guard<NewJob> = objectOf<NewJob>({
   tube: isTube,
   priority: isUint32,
   delayMs: isAmount,
   ttrMs: integerOf(1, ttrMsMax),
-  ownId: isOwnId,
+  ownId: isIdempotencyKey,
   body: isBytes
 })
 const described = {
@@ -111,7 +111,7 @@ const tubeCounts = objectOf<TubeCounts>({
 const tubeUse: Guard<readonly [string, number, number]> = (value): value is readonly [string, number, number] =>
   Array.isArray(value) && value.length === 3 && isTube(value[0]) && isCount(value[1]) && isCount(value[2])
 
-const kinds: Readonly<Record<JobMessage['kind'] | Answer['kind'], ForeignKind>> = {
+const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKind>> = {
   'put-jobs': kind<PutJobs>({ jobs: listOf(newJob, listMax) }, 'jobs-put'),
   'claim-jobs': kind<ClaimJobs>(
     { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount },
@@ -146,4 +146,4 @@ const kinds: Readonly<Record<JobMessage['kind'] | Answer['kind'], ForeignKind>> 
   'tubes-listed': kind<TubesListed>({ errorCode: isErrorCode, tubes: listOf(tubeCounts, listMax), omitted: isCount })
 }
 
-export const foreignJobKinds: ForeignKinds = new Map(Object.entries(kinds))
+export const remoteJobKinds: RemoteKinds = new Map(Object.entries(kinds))

@@ -7,7 +7,7 @@ export interface JobLimits {
   /** Jobs whose statistics are kept, at least. */
   readonly historiesMax: number
   /** All own ids together. They are part of each file of rows, which is built in memory. */
-  readonly ownIdsBytesMax: number
+  readonly idempotencyKeysBytesMax: number
   /** Bodies of new jobs that are not committed yet. */
   readonly putsBytesMax: number
 }
@@ -18,7 +18,7 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     tubesMax: Math.floor(heapBytes / 4096),
     reservationsMax: Math.floor(heapBytes / 2048),
     historiesMax: Math.floor(heapBytes / 16_384),
-    ownIdsBytesMax: 512 << 20,
+    idempotencyKeysBytesMax: 512 << 20,
     putsBytesMax: 128 << 20
   }
 }

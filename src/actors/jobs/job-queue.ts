@@ -30,7 +30,7 @@ import { type JobLimits, jobLimitsOf } from './job-limits.ts'
 import { JobViews } from './job-views.ts'
 import {
   isRepeatable,
-  refuse,
+  reject,
   type AbandonJobs,
   type ClaimJob,
   type ExtendJob,
@@ -48,7 +48,7 @@ import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
 import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
-import { Unanswered } from './unanswered.ts'
+import { OpenRequests } from './unanswered.ts'
 
 /** Rows that are put into their tubes in one turn, when this replica begins to lead. */
 const rowsPerTurn = 65_536
@@ -57,7 +57,7 @@ const kicksPerTurn = 8192
 /** Reservations that one turn ends. */
 const overduePerTurn = 8192
 /** How often is looked what has become due, at least: the date may jump. */
-const lookMsMax = 1000
+const checkIntervalMsMax = 1000
 /** The soonest that it is looked again. */
 const retryMs = 1
 /** When a reservation that is over, and has an entry under way, is looked at again. */
@@ -107,7 +107,7 @@ export class JobQueue {
   /** Rows below it are in their tubes. */
   #begun = 0
   #isReady = false
-  readonly #open = new Unanswered<JobRequest>()
+  readonly #open = new OpenRequests<JobRequest>()
   #now = 0
   #dateMs = 0
   /** When {@link JobsTime} comes, by which timer; monotonic. */
@@ -144,8 +144,8 @@ export class JobQueue {
       ...parts,
       state,
       limits,
-      answer: (put, out) => this.#answerPut(put, out),
-      refuse: (request, errorCode, out) => this.#refuse(request, errorCode, out)
+      respond: (put, out) => this.#respondToPut(put, out),
+      reject: (request, errorCode, out) => this.#reject(request, errorCode, out)
     })
     this.#pauses = new Pauses({
       ...parts,
@@ -191,7 +191,7 @@ export class JobQueue {
     for (let row = this.#begun; row < end; row++) if (rows.state(row) !== 0) this.#place(row, out)
     this.#begun = end
     this.#isReady = end === rows.end
-    if (this.#isReady) this.#look(out)
+    if (this.#isReady) this.#processDue(out)
     else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
   }
 
@@ -202,7 +202,7 @@ export class JobQueue {
     this.#claims.stop(out)
     // Whether a job was put nobody knows: it must not be put again as if it was not.
     for (const request of this.#open.takeAll()) {
-      refuse(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
+      reject(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
     }
     this.#pauses.stop()
     this.#newJobs.stop()
@@ -222,8 +222,8 @@ export class JobQueue {
 
   // ---- requests
 
-  /** @param hasRoom  the disk has room for new jobs */
-  ask (message: JobMessage, hasRoom: boolean, out: Outbox): void {
+  /** @param hasSpace  the disk has room for new jobs */
+  handle (message: JobMessage, hasSpace: boolean, out: Outbox): void {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
       if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
@@ -231,13 +231,13 @@ export class JobQueue {
       else this.#claims.end(message.token, out)
       return
     }
-    if (!this.#isReady) return refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    if (!this.#isReady) return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
-    if (this.#open.size >= openMax) return refuse(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    if (this.#open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     this.#open.add(message)
     switch (message.kind) {
       case 'put-jobs':
-        return this.#newJobs.put(message, hasRoom, this.#dateMs, out)
+        return this.#newJobs.put(message, hasSpace, this.#dateMs, out)
       case 'claim-job':
         return this.#claimOne(message, out)
       case 'finish-job':
@@ -249,7 +249,7 @@ export class JobQueue {
       case 'kick-jobs':
         return this.#beginKick(message, out)
       case 'pause-tube':
-        return this.#pauses.ask(message, out)
+        return this.#pauses.handle(message, out)
       default:
         this.#read(message, out)
     }
@@ -265,14 +265,14 @@ export class JobQueue {
     while (this.#reads.hasReady(this.#store.end)) this.#reads.take()()
   }
 
-  #answer (request: JobRequest, reply: Reply, out: Outbox): void {
+  #respond (request: JobRequest, reply: Reply, out: Outbox): void {
     // The lead was lost meanwhile: it was told so.
     if (this.#open.delete(request)) out.tell(request.replyTo, reply)
   }
 
-  #answerPut ({ request, ids, known }: Put, out: Outbox): void {
+  #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
     if (request.kind === 'put-jobs') {
-      this.#answer(
+      this.#respond(
         request,
         { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known } as JobsPut,
         out
@@ -282,7 +282,7 @@ export class JobQueue {
 
   #read (request: FindJob | ListTubes, out: Outbox): void {
     const read = (): void => this.#confirm(out, () => {
-      this.#views.answer(request, this.#now, this.#dateMs, out, reply => this.#answer(request, reply, out))
+      this.#views.respond(request, this.#now, this.#dateMs, out, reply => this.#respond(request, reply, out))
     })
     // A job with an entry in flight is missing from the order of its state, although nothing is committed yet.
     const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
@@ -293,8 +293,8 @@ export class JobQueue {
 
   /** @param isRepeated  it was done before, by the same token */
   #done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
-    const say = (): void =>
-      this.#answer(
+    const reply = (): void =>
+      this.#respond(
         request,
         {
           kind: 'job-done',
@@ -306,8 +306,8 @@ export class JobQueue {
         out
       )
     // That nothing could be done may be so here alone.
-    if (isDone) say()
-    else this.#confirm(out, say)
+    if (isDone) reply()
+    else this.#confirm(out, reply)
   }
 
   #claimOne (request: ClaimJob, out: Outbox): void {
@@ -406,7 +406,7 @@ export class JobQueue {
       this.#confirm(
         out,
         () =>
-          this.#answer(
+          this.#respond(
             request,
             {
               kind: 'jobs-kicked',
@@ -426,7 +426,7 @@ export class JobQueue {
       this.#reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
       this.#claims.abandon(token, out)
     }
-    this.#look(out)
+    this.#processDue(out)
     const held = request.tokens.flatMap(token => this.#reservations.with(token))
     // If another replica leads by now, it does not know that.
     if (held.length === 0) return this.#confirm(out, () => this.#done(request, true, out))
@@ -442,12 +442,12 @@ export class JobQueue {
 
   /** Nothing can be written at this moment: here it can in a moment, or another one leads. */
   #fail (request: JobRequest, out: Outbox): void {
-    this.#refuse(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    this.#reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
-  #refuse (request: JobRequest, errorCode: number, out: Outbox): void {
+  #reject (request: JobRequest, errorCode: number, out: Outbox): void {
     this.#open.delete(request)
-    refuse(request, errorCode, out)
+    reject(request, errorCode, out)
   }
 
   /** Somebody else works on the job: until that is over nobody picks it. */
@@ -479,7 +479,7 @@ export class JobQueue {
       tube.pause = -1
       tube.pauseMs = 0
       this.#tubes.time(tube)
-      this.#claims.look(tube, out)
+      this.#claims.markReady(tube, out)
     }
     this.#tubes.drop(tube)
   }
@@ -507,7 +507,7 @@ export class JobQueue {
       this.#reservations.set(row, rows.id(row), rows.jobs!.token(row), this.#deadlineOf(row))
     } else this.#reservations.end(row)
     const tube = this.#tubes.put(row, this.#dateMs)
-    if (state === RowState.job) this.#claims.look(tube, out)
+    if (state === RowState.job) this.#claims.markReady(tube, out)
     else if (state === RowState.pause) this.#pauses.seen(rows.id(row))
     return tube
   }
@@ -524,7 +524,7 @@ export class JobQueue {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#store.end, out)
     this.#serveReads()
-    this.#look(out)
+    this.#processDue(out)
   }
 
   /** All requests of the turn are here: what they come to leaves as one batch of each kind. */
@@ -559,15 +559,15 @@ export class JobQueue {
         this.#timeAt = Infinity
         this.#timer = undefined
     }
-    if (this.#isReady) this.#look(out)
+    if (this.#isReady) this.#processDue(out)
   }
 
   /** Does what is due by now, and sees to it that the next thing is not missed. */
-  #look (out: Outbox): void {
+  #processDue (out: Outbox): void {
     // What is due waits until something can be written about it.
     if (!this.#isReady || !this.#replica.canAppend) return
     for (const tube of this.#tubes.due(this.#dateMs)) {
-      this.#claims.look(tube, out)
+      this.#claims.markReady(tube, out)
       this.#pauses.endIfDue(tube)
     }
     let left = overduePerTurn
@@ -587,7 +587,10 @@ export class JobQueue {
   #wake (out: Outbox): void {
     const dueMs = this.#tubes.nextDue - this.#dateMs
     const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
-    const waitMs = Math.max(retryMs, Math.min(deadlineMs, dueMs === Infinity ? Infinity : Math.min(dueMs, lookMsMax)))
+    const waitMs = Math.max(
+      retryMs,
+      Math.min(deadlineMs, dueMs === Infinity ? Infinity : Math.min(dueMs, checkIntervalMsMax))
+    )
     if (waitMs === Infinity || this.#now + waitMs >= this.#timeAt) return
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timeAt = this.#now + waitMs

@@ -73,7 +73,7 @@ export class JobViews {
     }
   }
 
-  answer (request: FindJob | ListTubes, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
+  respond (request: FindJob | ListTubes, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
     if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
     this.#expire(now)
     const { tube: name, limit, correlation } = request

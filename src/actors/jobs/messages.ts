@@ -13,7 +13,7 @@ export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 /** beanstalkd's limit. */
 export const ttrMsMax = 1000 * (2 ** 32 - 1)
 /** In UTF-8: what the log has room for. */
-export const ownIdBytesMax = 255
+export const idempotencyKeyBytesMax = 255
 
 export interface NewJob {
   readonly tube: string
@@ -245,7 +245,7 @@ export type JobMessage = JobRequest | EndClaim | UseTubes
 export const isRepeatable = ({ kind }: Pick<Message, 'kind'>): boolean => kind !== 'put-jobs' && kind !== 'kick-jobs'
 
 /** What a request that is refused is answered with, besides the error. */
-const refusals = {
+const rejections = {
   'put-jobs': { kind: 'jobs-put', ids: [], known: [] },
   'claim-jobs': { kind: 'jobs-claimed', jobs: [] },
   'claim-job': { kind: 'jobs-claimed', jobs: [] },
@@ -259,10 +259,10 @@ const refusals = {
 } as const
 
 /** Responds with an error, unless the message expects no response. */
-export function refuse (message: JobMessage, errorCode: number, out: Outbox): void {
+export function reject (message: JobMessage, errorCode: number, out: Outbox): void {
   if (!('replyTo' in message)) return
   const { kind, replyTo, correlation } = message
-  const reply: Reply & { readonly errorCode: number } = { ...refusals[kind], correlation, errorCode }
+  const reply: Reply & { readonly errorCode: number } = { ...rejections[kind], correlation, errorCode }
   out.tell(replyTo, reply)
 }
 

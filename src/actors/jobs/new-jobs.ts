@@ -20,7 +20,7 @@ const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 
 /** Names a job by its own id, which is unique in its tube. */
-const ownKey = (tube: string, ownId: string): string => `${tube.length} ${tube}${ownId}`
+const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
 /** What was put. */
 export interface Put {
@@ -29,13 +29,13 @@ export interface Put {
   /** Indexes of the jobs that were there before. */
   readonly known: readonly number[]
 }
-interface PutUnderWay extends Put {
+interface PutInFlight extends Put {
   readonly newJobs: number
   readonly newTubes: number
   readonly bytes: number
   /** Exclusive: it is committed once the store is there. */
   end: number
-  /** Own ids of new jobs, see {@link ownKey}. */
+  /** Own ids of new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]
 }
 
@@ -43,14 +43,14 @@ export interface NewJobsOptions extends JobParts {
   /** Knows on every replica the highest number that a job was ever given. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
-  readonly answer: (put: Put, out: Outbox) => void
-  readonly refuse: (request: PutJobs, errorCode: number, out: Outbox) => void
+  readonly respond: (put: Put, out: Outbox) => void
+  readonly reject: (request: PutJobs, errorCode: number, out: Outbox) => void
 }
 
 export class NewJobs {
   readonly #options: NewJobsOptions
-  #ofTurn: PutUnderWay[] = []
-  #underWay: PutUnderWay[] = []
+  #ofTurn: PutInFlight[] = []
+  #inFlight: PutInFlight[] = []
   /** New jobs that the store has not taken in. */
   #count = 0
   /** At most so many tubes begin with these jobs. */
@@ -70,16 +70,16 @@ export class NewJobs {
   }
 
   /**
-   * @param hasRoom  the disk has room for new jobs
+   * @param hasSpace  the disk has room for new jobs
    * @param jobs     the request's own, or copies of them
    */
-  put (request: PutJobs, hasRoom: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, bodies, confirm, state, answer, refuse } = this.#options
+  put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
+    const { replica, store, entries, bodies, confirm, state, respond, reject } = this.#options
     const { rows } = store()
     const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
-    if (bytes > putBytesMax) return refuse(request, ErrorCode.MESSAGE_TOO_LARGE, out)
+    if (bytes > putBytesMax) return reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
     const newTubes = this.#newTubesOf(jobs)
-    const problem = !hasRoom
+    const problem = !hasSpace
       ? ErrorCode.KAFKA_STORAGE_ERROR
       : !replica.canAppend
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
@@ -87,8 +87,8 @@ export class NewJobs {
     // Jobs that are there need no room.
     if (
       problem !== ErrorCode.NONE &&
-      !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findOwn(tube, ownId) !== -1)
-    ) return refuse(request, problem, out)
+      !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findByKey(tube, ownId) !== -1)
+    ) return reject(request, problem, out)
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs)
     if (waiting !== undefined) {
@@ -97,7 +97,7 @@ export class NewJobs {
       this.#bytes += allBytes
       return waiting(() => {
         this.#bytes -= allBytes
-        this.put(request, hasRoom, dateMs, out, own)
+        this.put(request, hasSpace, dateMs, out, own)
       })
     }
     if (entries.isFull(bytes)) this.flush(dateMs, out)
@@ -106,8 +106,8 @@ export class NewJobs {
     let own: Map<string, number> | undefined
     for (const [index, { tube, priority, delayMs, ttrMs, ownId, body }] of jobs.entries()) {
       if (ownId !== '') {
-        const row = rows.jobs!.findOwn(tube, ownId)
-        const key = ownKey(tube, ownId)
+        const row = rows.jobs!.findByKey(tube, ownId)
+        const key = scopedKey(tube, ownId)
         const found = row === -1 ? own?.get(key) : rows.id(row)
         if (found !== undefined) {
           ;(known ??= []).push(index)
@@ -126,7 +126,7 @@ export class NewJobs {
           priority,
           attempts: 0,
           token: 0,
-          ownId,
+          idempotencyKey: ownId,
           ttrMs,
           tube
         },
@@ -139,7 +139,7 @@ export class NewJobs {
     const newJobs = ids.length - (known?.length ?? 0)
     const keys = own === undefined ? nothing : [...own.keys()]
     const put = { request, ids, known: known ?? nothing, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
-    if (newJobs === 0) return confirm(out, () => answer(put, out))
+    if (newJobs === 0) return confirm(out, () => respond(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
     out.turnEnd()
@@ -157,17 +157,17 @@ export class NewJobs {
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
-    const { store, limits, jobLimits: { tubesMax, ownIdsBytesMax, putsBytesMax } } = this.#options
+    const { store, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
     const { rows } = store()
-    const { tubeCount, ownIdsBytes } = rows.jobs!
+    const { tubeCount, idempotencyKeysBytes } = rows.jobs!
     const isFull = rows.count + this.#count + jobs.length > limits().pendingRowsMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
-      (ownIdsBytes >= ownIdsBytesMax && jobs.some(({ ownId }) => ownId !== ''))
+      (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
     if (isFull) return ErrorCode.POLICY_VIOLATION
     return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
   }
 
-  #add ({ newJobs, newTubes, bytes }: PutUnderWay, times: 1 | -1): void {
+  #add ({ newJobs, newTubes, bytes }: PutInFlight, times: 1 | -1): void {
     this.#count += times * newJobs
     this.#tubes += times * newTubes
     this.#bytes += times * bytes
@@ -178,7 +178,16 @@ export class NewJobs {
     const { tube, pauseMs } = request
     this.#options.entries.put(
       id,
-      { due: dateMs + pauseMs, state: RowState.pause, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 0, tube },
+      {
+        due: dateMs + pauseMs,
+        state: RowState.pause,
+        priority: 0,
+        attempts: 0,
+        token: 0,
+        idempotencyKey: '',
+        ttrMs: 0,
+        tube
+      },
       noBody,
       dateMs
     )
@@ -193,13 +202,13 @@ export class NewJobs {
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
-      const waiting = this.#waiting.get(ownKey(tube, ownId))
+      const waiting = this.#waiting.get(scopedKey(tube, ownId))
       if (waiting !== undefined) {
         return again => {
           waiting.push(again)
         }
       }
-      const row = store().rows.jobs!.findOwn(tube, ownId)
+      const row = store().rows.jobs!.findByKey(tube, ownId)
       if (busy.has(row)) return again => busy.wait(row, again)
     }
     return undefined
@@ -213,17 +222,17 @@ export class NewJobs {
     const end = entries.flushPuts(state.highestJob, dateMs, out)
     for (const put of this.#ofTurn) {
       put.end = end
-      this.#underWay.push(put)
+      this.#inFlight.push(put)
     }
     this.#ofTurn = []
   }
 
   /** @param end  exclusive: the store has taken this in */
   advance (end: number, out: Outbox): void {
-    while (this.#underWay.length > 0 && this.#underWay[0]!.end <= end) {
-      const put = this.#underWay.shift()!
+    while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
+      const put = this.#inFlight.shift()!
       this.#add(put, -1)
-      this.#options.answer(put, out)
+      this.#options.respond(put, out)
       const waiting = put.keys.flatMap(key => this.#waiting.get(key)!)
       for (const key of put.keys) this.#waiting.delete(key)
       for (const again of waiting) again()
@@ -232,7 +241,7 @@ export class NewJobs {
 
   stop (): void {
     this.#ofTurn = []
-    this.#underWay = []
+    this.#inFlight = []
     this.#waiting.clear()
     this.#count = this.#tubes = this.#bytes = 0
   }

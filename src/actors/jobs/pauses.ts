@@ -27,7 +27,7 @@ export class Pauses {
     this.#options = options
   }
 
-  ask (request: PauseTube, out: Outbox): void {
+  handle (request: PauseTube, out: Outbox): void {
     const { replica, busy, tubes, entries, newJobs, confirm, dateMs, done, fail } = this.#options
     const { pauseMs, tube: name } = request
     const waiting = this.#waiting.get(name)
@@ -37,9 +37,9 @@ export class Pauses {
     }
     const row = tubes().find(name)?.pause
     if (row === undefined) return done(request, false, out)
-    if (busy.has(row)) return busy.wait(row, () => this.ask(request, out))
+    if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     if (!replica.canAppend) return fail(request, out)
-    const committed = (): void => this.#answer(request, out)
+    const committed = (): void => this.#respond(request, out)
     // Nothing is written, and a newer leader may have paused the tube.
     if (row === -1 && pauseMs <= 0) return confirm(out, committed)
     if (row === -1) {
@@ -62,8 +62,8 @@ export class Pauses {
   stored (request: PauseTube, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!
     this.#waiting.delete(request.tube)
-    this.#answer(request, out)
-    for (const next of waiting) this.ask(next, out)
+    this.#respond(request, out)
+    for (const next of waiting) this.handle(next, out)
   }
 
   /** Ends the tube's pause if its time is over. */
@@ -79,7 +79,7 @@ export class Pauses {
     this.#waiting.clear()
   }
 
-  #answer (request: PauseTube, out: Outbox): void {
+  #respond (request: PauseTube, out: Outbox): void {
     const tube = this.#options.tubes().find(request.tube)
     if (tube !== undefined) {
       tube.totals.pauses++

@@ -7,7 +7,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/row-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions } from './job-queue.ts'
-import { isJobMessage, refuse, type JobMessage } from './messages.ts'
+import { isJobMessage, reject, type JobMessage } from './messages.ts'
 import type { JobCounts } from './tubes.ts'
 
 export class PendingJobs extends Pending {
@@ -49,7 +49,7 @@ export class PendingJobs extends Pending {
         break
       case 'pending-retry':
         // Jobs that could not be carried have kept their places in their tubes.
-        this.goOn(out, now)
+        this.resume(out, now)
         break
       default:
         if (!isJobMessage(message)) return super.receive(event satisfies never, out, now)
@@ -91,9 +91,9 @@ export class PendingJobs extends Pending {
 
   protected progress (out: Outbox, now: number): void {
     if (!this.isReady) return
-    const { store, appendedBytes } = this.fold!
-    this.carry.window.advance()
-    this.room.watch(store, appendedBytes, this.carry.isRunning, now, out)
+    const { store, appendedBytes } = this.replay!
+    this.relocation.window.advance()
+    this.space.watch(store, appendedBytes, this.relocation.isRunning, now, out)
     if (this.#isServing) this.#queue.advance(out)
   }
 
@@ -121,9 +121,9 @@ export class PendingJobs extends Pending {
 
   #ask (message: JobMessage, out: Outbox): void {
     // Jobs that are reserved and released again would fill the disk, and then none could be deleted.
-    const lacksSpace = this.room.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
-    if (!this.#isServing) refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    else if (lacksSpace) refuse(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
-    else this.#queue.ask(message, !this.room.isShort, out)
+    const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
+    if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    else if (lacksSpace) reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
+    else this.#queue.handle(message, !this.space.isShort, out)
   }
 }

@@ -21,22 +21,21 @@ const duePerTurn = 8192
 const sizeMin = 64
 
 /** Where a job stands; 0: it has no tube yet. */
-const Standing = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
+const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
 /** Besides: it is picked, and in no order until it is put back. */
 const picked = 8
 
 /** Also one that is picked. */
-const isReady = (standing: number): boolean =>
-  standing % picked === Standing.ready || standing % picked === Standing.urgent
+const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
 /** `urgent` ones are ready, too. */
 export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'reserved', number>>
 
-/** A count for each {@link Standing}. A plain array, as a typed one costs three times the memory. */
+/** A count for each {@link JobStatus}. A plain array, as a typed one costs three times the memory. */
 const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0]
 
-function countsOf (byStanding: readonly number[]): JobCounts {
-  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, reserved = 0] = byStanding
+function countsOf (byStatus: readonly number[]): JobCounts {
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, reserved = 0] = byStatus
   return { urgent, ready: plain + urgent, delayed, buried, reserved }
 }
 
@@ -50,7 +49,7 @@ export class Tube<Waiter> implements HeapItem {
   readonly ready: IndexHeap
   readonly delayed: IndexHeap
   readonly buried: IndexHeap
-  /** Its jobs, by {@link Standing}: also those that are picked. */
+  /** Its jobs, by {@link JobStatus}: also those that are picked. */
   readonly #counts = noCounts()
   /** The row that was picked last from each order. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
@@ -74,8 +73,8 @@ export class Tube<Waiter> implements HeapItem {
     this.buried = heap('due')
   }
 
-  count (standing: number, change: number): void {
-    this.#counts[standing]! += change
+  count (status: number, change: number): void {
+    this.#counts[status]! += change
   }
 
   get isEmpty (): boolean {
@@ -96,8 +95,8 @@ export class Tubes<Waiter> {
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
-  /** {@link Standing} of each row, and the number of its tube. */
-  #standings = new Uint8Array(0)
+  /** {@link JobStatus} of each row, and the number of its tube. */
+  #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
   /** When it became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
@@ -168,20 +167,20 @@ export class Tubes<Waiter> {
 
   /** The job was never put into its tube. */
   isNew (row: number): boolean {
-    return (this.#standings[row] ?? 0) === 0
+    return (this.#statuses[row] ?? 0) === 0
   }
 
   /** Puts a job where its row says that it belongs. @returns its tube */
   put (row: number, dateMs: number): Tube<Waiter> {
-    const wasReady = isReady(this.#standings[row]!)
+    const wasReady = isReady(this.#statuses[row]!)
     const tube = this.end(row) ?? this.#enter(row)
-    const standing = this.#standingOf(row, dateMs)
-    this.#standings[row] = standing
-    if (isReady(standing) && !wasReady) this.#readySince[row] = dateMs / 1000
-    this.#count(tube, standing, 1)
-    this.#heapOf(tube, standing)?.add(row)
-    if (standing === Standing.pause) tube.pause = row
-    if (standing === Standing.pause || standing === Standing.delayed) this.time(tube)
+    const status = this.#statusOf(row, dateMs)
+    this.#statuses[row] = status
+    if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
+    this.#count(tube, status, 1)
+    this.#heapOf(tube, status)?.add(row)
+    if (status === JobStatus.pause) tube.pause = row
+    if (status === JobStatus.pause || status === JobStatus.delayed) this.time(tube)
     return tube
   }
 
@@ -189,21 +188,21 @@ export class Tubes<Waiter> {
   pick (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
-    const standing = this.#standings[row]! - picked
-    if (isReady(standing)) tube.picks.ready = row
-    else if (standing === Standing.delayed) tube.picks.delayed = row
-    else if (standing === Standing.buried) tube.picks.buried = row
+    const status = this.#statuses[row]! - picked
+    if (isReady(status)) tube.picks.ready = row
+    else if (status === JobStatus.delayed) tube.picks.delayed = row
+    else if (status === JobStatus.buried) tube.picks.buried = row
     return tube
   }
 
   #takeOut (row: number): Tube<Waiter> | undefined {
-    const standing = this.#standings[row] ?? 0
-    if (standing === 0) return undefined
+    const status = this.#statuses[row] ?? 0
+    if (status === 0) return undefined
     const tube = this.#byNumber.get(this.#tubeOf[row]!)!
-    if (standing >= picked) return tube
-    this.#standings[row] = standing + picked
-    this.#heapOf(tube, standing)?.remove(row)
-    if (standing === Standing.delayed) this.time(tube)
+    if (status >= picked) return tube
+    this.#statuses[row] = status + picked
+    this.#heapOf(tube, status)?.remove(row)
+    if (status === JobStatus.delayed) this.time(tube)
     return tube
   }
 
@@ -211,22 +210,22 @@ export class Tubes<Waiter> {
   end (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
-    this.#count(tube, this.#standings[row]! - picked, -1)
-    this.#standings[row] = 0
+    this.#count(tube, this.#statuses[row]! - picked, -1)
+    this.#statuses[row] = 0
     return tube
   }
 
   /** It is ready, delayed or buried, and not picked. */
   isInOrder (row: number): boolean {
-    const standing = this.#standings[row] ?? 0
-    return standing >= Standing.ready && standing <= Standing.buried
+    const status = this.#statuses[row] ?? 0
+    return status >= JobStatus.ready && status <= JobStatus.buried
   }
 
   /** A job that {@link isInOrder} has another row number. */
   move (from: number, to: number): void {
-    this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#standings[from]!)!.replace(from, to)
-    for (const column of [this.#standings, this.#tubeOf, this.#readySince]) column[to] = column[from]!
-    this.#standings[from] = 0
+    this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#statuses[from]!)!.replace(from, to)
+    for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
+    this.#statuses[from] = 0
   }
 
   /** How long the job that is ready for longest has been so. Of more than `rowsMax` ready ones, only some of those that go next are looked at. */
@@ -238,8 +237,8 @@ export class Tubes<Waiter> {
 
   /** It is delayed or buried. */
   isKickable (row: number): boolean {
-    const standing = this.#standings[row]! % picked
-    return standing === Standing.delayed || standing === Standing.buried
+    const status = this.#statuses[row]! % picked
+    return status === JobStatus.delayed || status === JobStatus.buried
   }
 
   /** Something else of the tube may be the next that is due. */
@@ -274,28 +273,28 @@ export class Tubes<Waiter> {
     return tubes
   }
 
-  #count (tube: Tube<Waiter>, standing: number, change: number): void {
-    tube.count(standing, change)
-    this.#counts[standing]! += change
+  #count (tube: Tube<Waiter>, status: number, change: number): void {
+    tube.count(status, change)
+    this.#counts[status]! += change
   }
 
-  #standingOf (row: number, dateMs: number): number {
+  #statusOf (row: number, dateMs: number): number {
     const state = this.#rows.state(row)
-    if (state === RowState.pause) return Standing.pause
-    if (state === RowState.reserved) return Standing.reserved
-    if (state === RowState.buried) return Standing.buried
-    if (this.#rows.due(row) > dateMs) return Standing.delayed
-    return this.#jobs.priority(row) < urgentBelow ? Standing.urgent : Standing.ready
+    if (state === RowState.pause) return JobStatus.pause
+    if (state === RowState.reserved) return JobStatus.reserved
+    if (state === RowState.buried) return JobStatus.buried
+    if (this.#rows.due(row) > dateMs) return JobStatus.delayed
+    return this.#jobs.priority(row) < urgentBelow ? JobStatus.urgent : JobStatus.ready
   }
 
-  #heapOf ({ ready, delayed, buried }: Tube<Waiter>, standing: number): IndexHeap | undefined {
-    switch (standing) {
-      case Standing.ready:
-      case Standing.urgent:
+  #heapOf ({ ready, delayed, buried }: Tube<Waiter>, status: number): IndexHeap | undefined {
+    switch (status) {
+      case JobStatus.ready:
+      case JobStatus.urgent:
         return ready
-      case Standing.delayed:
+      case JobStatus.delayed:
         return delayed
-      case Standing.buried:
+      case JobStatus.buried:
         return buried
       default:
         return undefined
@@ -303,7 +302,7 @@ export class Tubes<Waiter> {
   }
 
   #enter (row: number): Tube<Waiter> {
-    if (row >= this.#standings.length) this.resize()
+    if (row >= this.#statuses.length) this.resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
     return tube
@@ -312,8 +311,8 @@ export class Tubes<Waiter> {
   /** Fits the columns to the row numbers that are in use. */
   resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
-    if (size === this.#standings.length) return
-    this.#standings = copied(this.#standings, new Uint8Array(size))
+    if (size === this.#statuses.length) return
+    this.#statuses = copied(this.#statuses, new Uint8Array(size))
     this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
     this.#readySince = copied(this.#readySince, new Uint32Array(size))
     this.#places.resize(size)

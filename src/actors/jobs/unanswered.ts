@@ -2,7 +2,7 @@
 import { NumberMap } from '../../base/collections/number-map.ts'
 import type { Request } from '../../runtime/actor.ts'
 
-export class Unanswered<R extends Request> {
+export class OpenRequests<R extends Request> {
   readonly #requests = new NumberMap<R>()
 
   get size (): number {

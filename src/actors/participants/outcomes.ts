@@ -17,7 +17,7 @@ import type { OutcomeKnown } from '../transactions/messages.ts'
 
 /** That one partition looks for at a time, each with a question for every coordinator. */
 const searchesMax = 100
-const answerMs = 5000
+const replyTimeoutMs = 5000
 
 /** A transaction that has been open for so long hangs: no coordinator lets one last longer than 15 minutes. */
 export const hangingPace = { openMsMax: 16 * 60_000 } // less in simulations
@@ -34,7 +34,7 @@ interface Search {
   readonly epoch: number
   /** See {@link OpenTransactions.openFrom}: by then the producer may have another one open. */
   readonly first: number
-  unanswered: number
+  failures: number
   isCertain: boolean
 }
 
@@ -55,7 +55,7 @@ export class Outcomes {
   readonly #nothingFound: NothingFound
   /** By producer. */
   readonly #searches = new Map<number, Search>()
-  readonly #asked = new Map<number, Search>()
+  readonly #inFlight = new Map<number, Search>()
 
   /** @param leaders  finds the coordinators: the network actor of this thread */
   constructor (leaders: ActorId, found: OutcomeFound, nothingFound: NothingFound = () => {}) {
@@ -69,17 +69,17 @@ export class Outcomes {
     if (this.#searches.has(producerId)) return true
     const [epoch, first] = [transactions.openEpoch(producerId), transactions.openFrom(producerId)]
     if (epoch === undefined || first === undefined || this.#searches.size >= searchesMax) return false
-    const search = { producerId, epoch, first, unanswered: transactionsTopic.partitions, isCertain: true }
+    const search = { producerId, epoch, first, failures: transactionsTopic.partitions, isCertain: true }
     this.#searches.set(producerId, search)
     for (let index = 0; index < transactionsTopic.partitions; index++) {
-      const question = { kind: 'find-outcome', producerId, epoch }
-      this.#asked.set(
+      const body = { kind: 'find-outcome', producerId, epoch }
+      this.#inFlight.set(
         out.ask<AskLeader>(this.#leaders, {
           kind: 'ask-leader',
           place: { transactions: index },
-          question,
-          waitMs: answerMs
-        }, answerMs),
+          body,
+          waitMs: replyTimeoutMs
+        }, replyTimeoutMs),
         search
       )
     }
@@ -87,11 +87,11 @@ export class Outcomes {
   }
 
   /** @returns whether it was the answer to a question of this one */
-  answered (reply: Reply, transactions: OpenTransactions | undefined, out: Outbox, now: number): boolean {
-    const search = this.#asked.get(reply.correlation)
+  onReply (reply: Reply, transactions: OpenTransactions | undefined, out: Outbox, now: number): boolean {
+    const search = this.#inFlight.get(reply.correlation)
     if (search === undefined) return false
-    this.#asked.delete(reply.correlation)
-    search.unanswered--
+    this.#inFlight.delete(reply.correlation)
+    search.failures--
     const { producerId, epoch, first } = search
     if (this.#searches.get(producerId) !== search) return true
     const outcome = reply.kind === 'outcome-known' && (reply as OutcomeKnown).errorCode === ErrorCode.NONE
@@ -99,7 +99,7 @@ export class Outcomes {
       : undefined
     if (outcome === undefined) search.isCertain = false
     const isKnown = outcome !== undefined && outcome.outcome !== 'unknown'
-    if (!isKnown && search.unanswered > 0) return true
+    if (!isKnown && search.failures > 0) return true
     this.#searches.delete(producerId)
     const hasEnded = transactions?.openFrom(producerId) !== first
     if (hasEnded || !(isKnown || search.isCertain)) this.#nothingFound(producerId, hasEnded, out)
@@ -109,6 +109,6 @@ export class Outcomes {
 
   deposed (): void {
     this.#searches.clear()
-    this.#asked.clear()
+    this.#inFlight.clear()
   }
 }

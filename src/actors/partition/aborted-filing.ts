@@ -23,7 +23,7 @@ const filesMax = 10
 /** Goes on with it. Call it now and then: what one call asks for is there at a later one. */
 export function fileAborted (transactions: Transactions, log: Log, out: EffectSink): void {
   const { readableSegments: segments, closedEnd } = log
-  const stableEnd = transactions.stableEnd(transactions.settledEnd)
+  const lastStableOffset = transactions.lastStableOffset(transactions.settledEnd)
   const unwritten: SegmentAborted[] = []
   for (const [index, segment] of segments.entries()) {
     const { base } = segment
@@ -32,7 +32,7 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
     if (base === closedEnd && unwritten.length === 0 && transactions.abortedCount >= filingPace.rangesMax) {
       log.endSegment(out)
     }
-    if (base >= closedEnd || end > stableEnd || unwritten.length === filesMax) break
+    if (base >= closedEnd || end > lastStableOffset || unwritten.length === filesMax) break
     const ranges = transactions.abortedIn(base, end, Infinity).ranges!
     if (ranges.length > 0 && !segment.hasAborted) unwritten.push({ segment, ranges })
     else if (unwritten.length === 0) transactions.filed(base, end, ranges.length > 0)

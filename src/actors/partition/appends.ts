@@ -26,20 +26,20 @@ import type { Taken } from '../pending/intake.ts'
 import type { Pending } from '../pending/pending.ts'
 import { AppendCounts, type AppendMetrics } from './append-counts.ts'
 import { type BatchCheck, errorOfFault } from './batch-check.ts'
-import type { ConfirmedRefusals, RefusedAppend } from './confirmed-refusals.ts'
+import type { ConfirmedRejections, RejectedAppend } from './confirmed-refusals.ts'
 import { Joins, type JoinsOptions } from './joins.ts'
 import type { TransactionMetrics } from './markers.ts'
 import type { Append, Appended, PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 import { ReturningProducers } from './returning-producers.ts'
-import type { Upkeep } from './upkeep.ts'
+import type { Maintenance } from './upkeep.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 
-export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'refuse'> {
+export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> {
   readonly placed: PlacedReplica
   readonly pending: Pending
-  readonly upkeep: Upkeep
-  readonly refusals: ConfirmedRefusals
+  readonly maintenance: Maintenance
+  readonly rejections: ConfirmedRejections
   readonly check: BatchCheck
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
@@ -74,9 +74,9 @@ export class Appends {
       append: (append, out, now) => {
         const errorCode = this.#logProblem(append.records, -1, options.limits())
         if (errorCode === ErrorCode.NONE) this.#append(append, out, now)
-        else this.#refuse(append, errorCode, out)
+        else this.#reject(append, errorCode, out)
       },
-      refuse: (append, errorCode, out) => this.#refuse(append, errorCode, out)
+      reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
     })
   }
 
@@ -86,14 +86,14 @@ export class Appends {
 
   receive (append: Append, out: Outbox, now: number): void {
     const errorCode = this.#problem(append, now)
-    if (errorCode !== ErrorCode.NONE) this.#refuse(append, errorCode, out)
+    if (errorCode !== ErrorCode.NONE) this.#reject(append, errorCode, out)
     else if (isTransactional(append.records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
     else this.#append(append, out, now)
   }
 
   #append (append: Append, out: Outbox, now: number): void {
     const { records, replyTo, correlation } = append
-    const { pending, upkeep } = this.#options
+    const { pending, maintenance } = this.#options
     const limits = this.#options.limits()
     const log = this.#replica.log
     const id = producerIdOf(records, 0)
@@ -104,9 +104,9 @@ export class Appends {
       const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
       if (check.kind === 'duplicate') {
         this.#options.metrics.duplicate()
-        return this.#answerStored(append, check, 0, out)
+        return this.#respondStored(append, check, 0, out)
       }
-      if (check.kind === 'old-epoch') return this.#refuse(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
+      if (check.kind === 'old-epoch') return this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
       if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
     }
     const { delays, prepares = false } = append
@@ -114,7 +114,7 @@ export class Appends {
       ? pending.take(records, prepares, now, out)
       : undefined
     if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) {
-      return this.#refuse(append, delayed.errorCode, out, delayed)
+      return this.#reject(append, delayed.errorCode, out, delayed)
     }
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
@@ -124,15 +124,15 @@ export class Appends {
     const duplicateCount = repeated?.count ?? 0
     if (duplicateCount > 0) this.#options.metrics.repeated(duplicateCount)
     const stored = repeated === undefined ? records : repeated.batch
-    if (stored === undefined) return this.#answerStored(append, repeated!.original!, duplicateCount, out)
+    if (stored === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
     const end = delayed?.endOffset ?? this.#replica.append(stored, out)
     if (id >= 0) this.#state.wrote(stored, baseOffset)
     this.#counts.add(delta + 1 - duplicateCount, stored.length)
-    upkeep.took(stored.length)
-    upkeep.watchLog(out)
-    const answered = repeated?.original?.baseOffset ?? baseOffset
-    if (acks === 0) this.#answer(out, replyTo, correlation, ErrorCode.NONE, answered)
-    else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, answered, replyTo, correlation, duplicateCount)
+    maintenance.took(stored.length)
+    maintenance.watchLog(out)
+    const replyOffset = repeated?.original?.baseOffset ?? baseOffset
+    if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
+    else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, replyOffset, replyTo, correlation, duplicateCount)
   }
 
   /** Returns whether a batch that is out of order starts its producer's sequence here. Otherwise it is refused. */
@@ -140,23 +140,23 @@ export class Appends {
     const id = producerIdOf(records, 0)
     // A producer of the newer transaction protocol starts each transaction at sequence 0.
     if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
-      this.#options.refusals.refuse({ kind: 'append', replyTo, correlation }, out)
+      this.#options.rejections.reject({ kind: 'append', replyTo, correlation }, out)
       return false
     }
     const isAccepted = this.#returning.accepts(id, baseSequenceOf(records, 0))
-    if (!isAccepted) this.#answer(out, replyTo, correlation, ErrorCode.NOT_ENOUGH_REPLICAS, -1)
+    if (!isAccepted) this.#respond(out, replyTo, correlation, ErrorCode.NOT_ENOUGH_REPLICAS, -1)
     return isAccepted
   }
 
   /** What the batch has was stored before. If that is not committed yet, the answer waits for it. */
-  #answerStored (
+  #respondStored (
     { acks, replyTo, correlation }: Append,
     { baseOffset, lastOffset }: { readonly baseOffset: number, readonly lastOffset: number },
     duplicateCount: number,
     out: Outbox
   ): void {
     if (acks === 0 || lastOffset < this.#acknowledgedEnd) {
-      this.#answer(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
+      this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
     } else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount)
   }
 
@@ -168,11 +168,11 @@ export class Appends {
   writeProblem (): number {
     const { log, role } = this.#replica
     if (role !== 'leader') {
-      return log.refusal === undefined || log.refusal === 'truncating'
+      return log.rejection === undefined || log.rejection === 'truncating'
         ? ErrorCode.NOT_LEADER_OR_FOLLOWER
         : ErrorCode.KAFKA_STORAGE_ERROR
     }
-    if (log.refusal !== undefined) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (log.rejection !== undefined) return ErrorCode.KAFKA_STORAGE_ERROR
     return this.#replica.canAppend ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
@@ -186,7 +186,7 @@ export class Appends {
     const id = producerIdOf(records, 0)
     if (isPart && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
     if (!isPart && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
-    return this.#options.check.look(records, limits, now)
+    return this.#options.check.check(records, limits, now)
   }
 
   /** Why the log takes no such batch now. */
@@ -195,19 +195,19 @@ export class Appends {
     const log = this.#replica.log
     const problem = this.writeProblem()
     if (problem !== ErrorCode.NONE) return problem
-    if (pending.isShortOfRoom) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (pending.isShortOfSpace) return ErrorCode.KAFKA_STORAGE_ERROR
     if (acks === -1 && (placed.isStuck || placed.inSyncCount < limits.minInsyncReplicas)) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }
     if (records.length > limits.batchBytesMax) return ErrorCode.MESSAGE_TOO_LARGE
-    return log.pendingBytes + records.length > pendingBytesMax && log.pendingBytes > 0
+    return log.unflushedBytes + records.length > pendingBytesMax && log.unflushedBytes > 0
       ? ErrorCode.NOT_ENOUGH_REPLICAS
       : ErrorCode.NONE
   }
 
   /** @returns whether it was the answer of a transaction's coordinator */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    return this.#joins.answered(reply, out, now)
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    return this.#joins.onReply(reply, out, now)
   }
 
   /** Leader only: answers those whose batches are safe now. */
@@ -224,13 +224,13 @@ export class Appends {
   }
 
   readonly #committed = (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number): void => {
-    this.#answer(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
+    this.#respond(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
   }
 
   /** What waits is gone or has an unknown outcome, and clients send it again. */
   deposed (out: Outbox): void {
     const fail = (replyTo: ActorId, correlation: number): void =>
-      this.#answer(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
+      this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
     this.#waiting.take(Infinity, fail)
     this.#waitingOwn.take(Infinity, fail)
     this.#joins.deposed(out)
@@ -242,8 +242,8 @@ export class Appends {
   }
 
   /** The batch before this one is not in the log. @param confirmed  this leads, so that is true */
-  answerRefused ({ replyTo, correlation }: RefusedAppend, confirmed: boolean, out: Outbox): void {
-    this.#answer(
+  respondRejected ({ replyTo, correlation }: RejectedAppend, confirmed: boolean, out: Outbox): void {
+    this.#respond(
       out,
       replyTo,
       correlation,
@@ -252,19 +252,19 @@ export class Appends {
     )
   }
 
-  #refuse ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox, refused?: Taken): void {
+  #reject ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox, rejected?: Taken): void {
     this.#returning.forget(producerIdOf(records, 0))
-    this.#answer(out, replyTo, correlation, errorCode, -1, 0, refused)
+    this.#respond(out, replyTo, correlation, errorCode, -1, 0, rejected)
   }
 
-  #answer (
+  #respond (
     out: Outbox,
     replyTo: ActorId,
     correlation: number,
     errorCode: number,
     baseOffset: number,
     duplicateCount = 0,
-    refused?: Taken
+    rejected?: Taken
   ): void {
     out.tell<Appended>(replyTo, {
       kind: 'appended',
@@ -274,8 +274,8 @@ export class Appends {
       duplicateCount,
       logAppendTimeMs: -1,
       logStartOffset: this.#replica.log.logStartOffset,
-      problem: refused?.problem,
-      badRecord: refused?.badRecord
+      problem: rejected?.problem,
+      badRecord: rejected?.badRecord
     })
   }
 }

@@ -34,7 +34,7 @@ import type { PartitionConfig } from './messages.ts'
 /** Times in a header that are at most so old are usual, and believed: batches wait in their producers, and on the way. */
 const freshMs = 60_000
 /** All records of a large batch together would cost as much as what else is done for it. */
-const usualReadMax = 16
+const sampledRecordsMax = 16
 /** What a batch may unpack to here; of a larger one its header is all that is known. */
 const unpackedBytesMax = 16 * 1024 * 1024
 /** After as many sound batches in a row, so many are taken unopened. */
@@ -57,7 +57,7 @@ export class BatchCheck {
   }
 
   /** Call it now and then: a clock that was ahead and is put right must not be believed for long. */
-  askClock (now: number): void {
+  readClock (now: number): void {
     this.#clockMs = this.#wallMs(now)
   }
 
@@ -66,32 +66,36 @@ export class BatchCheck {
    *
    * @param batch  passed `validateBatch`
    */
-  look (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+  check (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     if (baseSequenceOf(batch, 0) < 0 && hasProducer(batch, 0)) return ErrorCode.INVALID_RECORD
-    return isPlain(batch, 0) ? this.#lookPlain(batch, limits, now) : this.#lookOther(batch, limits, now)
+    return isPlain(batch, 0) ? this.#checkPlain(batch, limits, now) : this.#checkOther(batch, limits, now)
   }
 
-  #lookPlain (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+  #checkPlain (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     const count = recordCountOf(batch, 0)
     const { checkRecords } = limits
-    if ((count > usualReadMax || !checkRecords) && this.#isUsual(batch, limits, now)) {
-      return !checkRecords || this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0), usualReadMax)
+    if ((count > sampledRecordsMax || !checkRecords) && this.#hasRecentTimestamps(batch, limits, now)) {
+      return !checkRecords ||
+          this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0), sampledRecordsMax)
         ? ErrorCode.NONE
         : ErrorCode.INVALID_RECORD
     }
     return this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0))
-      ? this.#judgeTimes(batch, limits, now)
+      ? this.#checkTimestamps(batch, limits, now)
       : ErrorCode.INVALID_RECORD
   }
 
   /** Looks at a batch that is compressed, or is not a client's to write. */
-  #lookOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+  #checkOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     const codec = codecOf(batch, 0)
     // Control batches and times of arrival are the broker's own.
     if (codec > Codec.zstd || isControl(batch, 0) || isLogAppendTime(batch, 0)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
     // Each record adds a byte or so even to the best compressed batch.
-    if (count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) && this.#isUsual(batch, limits, now)) {
+    if (
+      count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
+      this.#hasRecentTimestamps(batch, limits, now)
+    ) {
       this.#unopened--
       return ErrorCode.NONE
     }
@@ -99,10 +103,14 @@ export class BatchCheck {
   }
 
   /** Whether the header's times are those of a batch that was written just now. Only the records tell which is the oldest, where that has a limit. */
-  #isUsual (batch: Uint8Array, { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits, now: number): boolean {
+  #hasRecentTimestamps (
+    batch: Uint8Array,
+    { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits,
+    now: number
+  ): boolean {
     const base = baseTimestampOf(batch, 0)
     const max = maxTimestampOf(batch, 0)
-    if (max > this.#clockMs + timestampAfterMaxMs) this.askClock(now)
+    if (max > this.#clockMs + timestampAfterMaxMs) this.readClock(now)
     const freshFromMs = this.#clockMs - freshMs
     return base >= freshFromMs && max >= freshFromMs && max <= this.#clockMs + timestampAfterMaxMs &&
       timestampBeforeMaxMs >= this.#clockMs
@@ -118,17 +126,17 @@ export class BatchCheck {
         baseTimestampOf(batch, 0)
       )
     } catch (error) {
-      if (error instanceof UnpackedSizeError) return this.#judgeUnopened(batch, count, limits, now)
+      if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
     }
     this.#unopenedNext = isSound ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0
     this.#unopened = this.#unopenedNext
-    return isSound ? this.#judgeTimes(batch, limits, now) : ErrorCode.INVALID_RECORD
+    return isSound ? this.#checkTimestamps(batch, limits, now) : ErrorCode.INVALID_RECORD
   }
 
-  #judgeTimes (batch: Uint8Array, { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits, now: number): ErrorCode {
+  #checkTimestamps (batch: Uint8Array, { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits, now: number): ErrorCode {
     const { oldest, youngest, hasUntimed } = this.#scan
     if (hasUntimed || youngest > this.#clockMs + timestampAfterMaxMs || timestampBeforeMaxMs < this.#clockMs) {
-      this.askClock(now)
+      this.readClock(now)
       if (youngest > this.#clockMs + timestampAfterMaxMs || oldest < this.#clockMs - timestampBeforeMaxMs) {
         return ErrorCode.INVALID_TIMESTAMP
       }
@@ -139,8 +147,8 @@ export class BatchCheck {
   }
 
   /** It is too large to be opened here: it may count what it surely can hold, and is as young as its arrival. */
-  #judgeUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
-    this.askClock(now)
+  #checkUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
+    this.readClock(now)
     if (count * recordBytesMin > unpackedBytesMax) return ErrorCode.INVALID_RECORD
     if (maxTimestampOf(batch, 0) > this.#clockMs + timestampAfterMaxMs) return ErrorCode.INVALID_TIMESTAMP
     if (maxTimestampOf(batch, 0) < this.#clockMs) setMaxTimestamp(batch, 0, this.#clockMs)

@@ -10,22 +10,22 @@ import type { Replica } from '../../replica/replica.ts'
 import type { Append, EpochEnd, Fetch } from './messages.ts'
 
 /** Of a batch only who sent it: its records are borrowed. */
-export type RefusedAppend = Pick<Append, 'kind' | 'replyTo' | 'correlation'>
-export type Refused = Fetch | EpochEnd | RefusedAppend
+export type RejectedAppend = Pick<Append, 'kind' | 'replyTo' | 'correlation'>
+export type Rejected = Fetch | EpochEnd | RejectedAppend
 /** @param confirmed  this leads: nobody else can, or a majority has said so since the request came */
-export type AnswerRefused = (refused: Refused, confirmed: boolean, out: Outbox) => void
+export type RespondRejected = (rejected: Rejected, confirmed: boolean, out: Outbox) => void
 
 /** Requests that may wait for the confirmation. */
 const waitingMax = 1000
 
-export class ConfirmedRefusals {
+export class ConfirmedRejections {
   readonly #replica: Replica
-  readonly #answer: AnswerRefused
-  readonly #waiting: ReadIndexQueue<Refused>
+  readonly #respond: RespondRejected
+  readonly #waiting: ReadIndexQueue<Rejected>
 
-  constructor (replica: Replica, answer: AnswerRefused) {
+  constructor (replica: Replica, respond: RespondRejected) {
     this.#replica = replica
-    this.#answer = answer
+    this.#respond = respond
     this.#waiting = new ReadIndexQueue(replica, waitingMax)
   }
 
@@ -34,23 +34,23 @@ export class ConfirmedRefusals {
   }
 
   /** Responds at once if this is the only replica, or if leadership cannot be confirmed. */
-  refuse (refused: Refused, out: Outbox): void {
+  reject (rejected: Rejected, out: Outbox): void {
     const { isAlone, role, established } = this.#replica
-    if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#answer(refused, isAlone, out)
-    else this.#waiting.add(refused, out)
+    if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#respond(rejected, isAlone, out)
+    else this.#waiting.add(rejected, out)
   }
 
   remove (replyTo: number, correlation: number): void {
-    this.#waiting.cancel(refused => refused.replyTo === replyTo && refused.correlation === correlation)
+    this.#waiting.cancel(rejected => rejected.replyTo === replyTo && rejected.correlation === correlation)
   }
 
   /** Leader only: answers those that came before a majority said that it leads. */
   advanced (out: Outbox): void {
-    while (this.#waiting.hasReady()) this.#answer(this.#waiting.take(), true, out)
+    while (this.#waiting.hasReady()) this.#respond(this.#waiting.take(), true, out)
   }
 
   /** This is no leader any more. */
   deposed (out: Outbox): void {
-    for (const refused of this.#waiting.clear()) this.#answer(refused, false, out)
+    for (const rejected of this.#waiting.clear()) this.#respond(rejected, false, out)
   }
 }

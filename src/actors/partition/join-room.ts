@@ -1,7 +1,7 @@
 /** Room for batches that wait for the coordinator of their transaction, of all partitions of a thread: a coordinator that is away must not stop other producers. */
 const countMax = 1000
 
-export class JoinRoom {
+export class JoinCapacity {
   readonly #bytesMax: number
   #bytes = 0
   #count = 0
@@ -18,7 +18,7 @@ export class JoinRoom {
     return true
   }
 
-  giveBack (bytes: number): void {
+  release (bytes: number): void {
     this.#count--
     this.#bytes -= bytes
   }

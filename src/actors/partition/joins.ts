@@ -18,7 +18,7 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { JoinTransaction, TransactionJoined } from '../transactions/messages.ts'
-import type { JoinRoom } from './join-room.ts'
+import type { JoinCapacity } from './join-room.ts'
 import type { TransactionMetrics } from './markers.ts'
 import type { Append } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -39,13 +39,13 @@ export interface JoinsOptions {
   readonly state: PartitionState
   /** Finds the coordinator: the network actor of this thread. */
   readonly leaders: ActorId
-  readonly room: JoinRoom
+  readonly capacity: JoinCapacity
   readonly metrics: TransactionMetrics
   /** Appends a batch that may be: its transaction is known. */
   readonly append: (append: Append, out: Outbox, now: number) => void
   /** See {@link Markers.abortLost}. */
   readonly abortLost: (producerId: number, epoch: number, number: number, out: Outbox, now: number) => void
-  readonly refuse: (append: Append, errorCode: number, out: Outbox) => void
+  readonly reject: (append: Append, errorCode: number, out: Outbox) => void
 }
 
 /** The batches of one identity. */
@@ -57,7 +57,7 @@ interface Join {
   readonly untilMs: number
   readonly held: Append[]
   /** The coordinator has said yes to a transaction that has ended: it may have a successor. */
-  isAskedAgain: boolean
+  isRetried: boolean
 }
 
 export class Joins {
@@ -65,7 +65,7 @@ export class Joins {
   readonly #state: PartitionState
   readonly #joins = new Map<string, Join>()
   /** By the question that is open for it. */
-  readonly #asked = new Map<number, Join>()
+  readonly #inFlight = new Map<number, Join>()
   #isFull = false
 
   constructor (options: JoinsOptions) {
@@ -91,17 +91,17 @@ export class Joins {
     const { records, transaction } = append
     const { openCount = 0, abortedCount = 0 } = this.#state.transactions ?? {}
     const isFull = openCount >= producersMaxDefault || abortedCount >= abortedMax
-    if (isFull && !this.#isFull) this.#options.metrics.refusingTransactions(openCount, abortedCount)
+    if (isFull && !this.#isFull) this.#options.metrics.rejectingTransactions(openCount, abortedCount)
     this.#isFull = isFull
-    if (isFull || !this.#options.room.take(records.length)) {
-      return this.#options.refuse(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    if (isFull || !this.#options.capacity.take(records.length)) {
+      return this.#options.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     }
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
     const key = `${producerId}/${epoch}/${transaction!.id}`
     const held = { ...append, records: records.slice() } // the bytes are borrowed
     const begun = this.#joins.get(key)
     const join = begun ??
-      { key, producerId, epoch, transaction: transaction!, untilMs: now + heldMsMax, held: [], isAskedAgain: false }
+      { key, producerId, epoch, transaction: transaction!, untilMs: now + heldMsMax, held: [], isRetried: false }
     join.held.push(held)
     if (begun !== undefined) return
     this.#joins.set(key, join)
@@ -113,8 +113,8 @@ export class Joins {
     const { producerId, epoch, transaction: { id: transactionalId, adds } } = join
     const leftMs = join.untilMs - now
     const waitMs = Math.min(coordinatorMs, leftMs - 2 * travelMs)
-    if (waitMs <= 0) return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
-    const question: Omit<JoinTransaction, 'replyTo' | 'correlation'> = {
+    if (waitMs <= 0) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    const body: Omit<JoinTransaction, 'replyTo' | 'correlation'> = {
       kind: 'join-transaction',
       transactionalId,
       producerId,
@@ -124,11 +124,11 @@ export class Joins {
       adds,
       waitMs
     }
-    this.#asked.set(
+    this.#inFlight.set(
       out.ask<AskLeader>(leaders, {
         kind: 'ask-leader',
         place: { transactionalId },
-        question,
+        body,
         waitMs: leftMs - travelMs
       }, leftMs),
       join
@@ -136,30 +136,30 @@ export class Joins {
   }
 
   /** @returns whether it was the answer to a question of this one */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    const join = this.#asked.get(reply.correlation)
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const join = this.#inFlight.get(reply.correlation)
     if (join === undefined) return false
-    this.#asked.delete(reply.correlation)
-    if (reply.kind !== 'transaction-joined') this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    this.#inFlight.delete(reply.correlation)
+    if (reply.kind !== 'transaction-joined') this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     else this.#joined(join, reply as TransactionJoined, out, now)
     return true
   }
 
   #joined (join: Join, { errorCode, number, missing }: TransactionJoined, out: Outbox, now: number): void {
     const { producerId, epoch } = join
-    if (errorCode !== ErrorCode.NONE) return this.#refuse(join, errorForProducer(errorCode), out)
-    if (missing.length > 0) return this.#refuse(join, ErrorCode.TRANSACTION_ABORTABLE, out)
+    if (errorCode !== ErrorCode.NONE) return this.#reject(join, errorForProducer(errorCode), out)
+    if (missing.length > 0) return this.#reject(join, ErrorCode.TRANSACTION_ABORTABLE, out)
     if (number <= (this.#state.producers.endedOf(producerId)?.number ?? -1)) {
       // It has ended since the coordinator said so.
-      if (join.isAskedAgain) return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
-      join.isAskedAgain = true
+      if (join.isRetried) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      join.isRetried = true
       return this.#ask(join, out, now)
     }
     const { transactions } = this.#state
     const openEpoch = transactions?.openEpoch(producerId)
     if (openEpoch !== undefined && transactions!.openNumber(producerId) !== number) {
       if (openEpoch >= epoch || !this.#options.replica.canAppend) {
-        return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+        return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
       }
       // What is written now would be taken for a part of it.
       this.#options.abortLost(producerId, openEpoch, number, out, now)
@@ -168,20 +168,20 @@ export class Joins {
     this.#state.transactions?.setNumber(producerId, number)
   }
 
-  #refuse (join: Join, errorCode: number, out: Outbox): void {
-    for (const append of this.#take(join)) this.#options.refuse(append, errorCode, out)
+  #reject (join: Join, errorCode: number, out: Outbox): void {
+    for (const append of this.#take(join)) this.#options.reject(append, errorCode, out)
   }
 
   #take (join: Join): readonly Append[] {
     this.#joins.delete(join.key)
-    for (const { records } of join.held) this.#options.room.giveBack(records.length)
+    for (const { records } of join.held) this.#options.capacity.release(records.length)
     return join.held
   }
 
   /** Clients send again what waits. */
   deposed (out: Outbox): void {
-    this.#asked.clear()
-    for (const join of [...this.#joins.values()]) this.#refuse(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    this.#inFlight.clear()
+    for (const join of [...this.#joins.values()]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
   close (): void {

@@ -5,31 +5,31 @@
 import type { Offset } from '../../base/domain/ids.ts'
 
 /** Such batches that are not committed; with one more the oldest is forgotten, whose work the next one does too. */
-const pendingMax = 1000
+const uncommittedMax = 1000
 
-export type LogStartsSnapshot = readonly [committed: number, ...pending: number[]]
+export type LogStartsSnapshot = readonly [committed: number, ...uncommitted: number[]]
 
 export class LogStarts {
   /** Batches that are not known to be committed, ascending: where each stands, and the start that it sets. */
-  #pending: Array<{ readonly at: number, readonly offset: number }> = []
+  #uncommitted: Array<{ readonly at: number, readonly offset: number }> = []
   /** The furthest start that counts. */
   committed = 0 as Offset
 
   /** The furthest start that any batch sets, committed or not. */
   get last (): number {
-    return this.#pending.at(-1)?.offset ?? this.committed
+    return this.#uncommitted.at(-1)?.offset ?? this.committed
   }
 
   /** A new start stands in the log at `at`. */
-  stands (at: number, offset: number): void {
+  add (at: number, offset: number): void {
     if (offset <= this.last) return
-    if (this.#pending.length === pendingMax) this.#pending.shift()
-    this.#pending.push({ at, offset })
+    if (this.#uncommitted.length === uncommittedMax) this.#uncommitted.shift()
+    this.#uncommitted.push({ at, offset })
   }
 
   commit (highWatermark: Offset): void {
-    while (this.#pending.length > 0 && this.#pending[0]!.at < highWatermark) {
-      this.committed = this.#pending.shift()!.offset as Offset
+    while (this.#uncommitted.length > 0 && this.#uncommitted[0]!.at < highWatermark) {
+      this.committed = this.#uncommitted.shift()!.offset as Offset
     }
   }
 
@@ -39,16 +39,21 @@ export class LogStarts {
    */
   truncate (end: Offset): void {
     if (this.committed > end) this.committed = end
-    this.#pending = this.#pending.filter(({ at }) => at < end)
+    this.#uncommitted = this.#uncommitted.filter(({ at }) => at < end)
   }
 
   snapshot (below: number): LogStartsSnapshot {
-    return [this.committed, ...this.#pending.filter(({ at }) => at < below).flatMap(({ at, offset }) => [at, offset])]
+    return [
+      this.committed,
+      ...this.#uncommitted.filter(({ at }) => at < below).flatMap(({ at, offset }) => [at, offset])
+    ]
   }
 
-  restore ([committed, ...pending]: LogStartsSnapshot): void {
+  restore ([committed, ...uncommitted]: LogStartsSnapshot): void {
     this.committed = committed as Offset
-    this.#pending = []
-    for (let i = 0; i + 1 < pending.length; i += 2) this.#pending.push({ at: pending[i]!, offset: pending[i + 1]! })
+    this.#uncommitted = []
+    for (let i = 0; i + 1 < uncommitted.length; i += 2) {
+      this.#uncommitted.push({ at: uncommitted[i]!, offset: uncommitted[i + 1]! })
+    }
   }
 }

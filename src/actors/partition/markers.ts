@@ -21,7 +21,7 @@ export interface TransactionMetrics {
   /** Nobody knew any more how this transaction had ended: it was aborted. */
   abortedLost(producerId: number, epoch: number): void
   /** No new transactions are taken: there are too many open or aborted ones in memory. */
-  refusingTransactions(openCount: number, abortedCount: number): void
+  rejectingTransactions(openCount: number, abortedCount: number): void
 }
 
 interface Waiting {
@@ -58,9 +58,9 @@ export class Markers {
     this.#outcomes = new Outcomes(
       options.leaders,
       (producerId, epoch, outcome, out, now) =>
-        this.#answerAborts(producerId, this.#found(producerId, epoch, outcome, out, now), out),
+        this.#respondToAborts(producerId, this.#found(producerId, epoch, outcome, out, now), out),
       (producerId, hasEnded, out) =>
-        this.#answerAborts(producerId, hasEnded ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+        this.#respondToAborts(producerId, hasEnded ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     )
   }
 
@@ -75,8 +75,8 @@ export class Markers {
   /** @param problem  why nothing can be written here; 0: it can */
   receive (request: WriteMarkers, problem: number, out: Outbox, now: number): void {
     const { markers } = request
-    const refusal = this.#refusal(problem)
-    if (refusal !== ErrorCode.NONE) return this.#answer(request, markers.map(() => refusal), out)
+    const rejection = this.#rejection(problem)
+    if (rejection !== ErrorCode.NONE) return this.#respond(request, markers.map(() => rejection), out)
     const ends = markers.map(marker => this.#write(marker, out, now))
     const errorCodes = ends.map(end => end === undefined ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE)
     this.#waiting.push({ request, errorCodes, end: ends.reduce<number>((last, end = 0) => Math.max(last, end), 0) })
@@ -88,26 +88,26 @@ export class Markers {
     const { producerId, epoch, coordinatorTerm } = request
     const { producers, transactions } = this.#state
     const ended = producers.endedOf(producerId)
-    let refusal = this.#refusal(problem)
-    if (refusal === ErrorCode.NONE && producers.isOld(producerId, epoch)) refusal = ErrorCode.INVALID_PRODUCER_EPOCH
-    if (refusal === ErrorCode.NONE && ended !== undefined && coordinatorTerm < ended.coordinatorTerm) {
-      refusal = ErrorCode.TRANSACTION_COORDINATOR_FENCED
+    let rejection = this.#rejection(problem)
+    if (rejection === ErrorCode.NONE && producers.isOld(producerId, epoch)) rejection = ErrorCode.INVALID_PRODUCER_EPOCH
+    if (rejection === ErrorCode.NONE && ended !== undefined && coordinatorTerm < ended.coordinatorTerm) {
+      rejection = ErrorCode.TRANSACTION_COORDINATOR_FENCED
     }
     const isOpen = transactions?.openEpoch(producerId) !== undefined
-    if (refusal === ErrorCode.NONE && isOpen && !this.#outcomes.search(producerId, transactions, out)) {
-      refusal = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (rejection === ErrorCode.NONE && isOpen && !this.#outcomes.search(producerId, transactions, out)) {
+      rejection = ErrorCode.COORDINATOR_NOT_AVAILABLE
     }
-    if (refusal !== ErrorCode.NONE) this.#answer(request, [refusal], out)
+    if (rejection !== ErrorCode.NONE) this.#respond(request, [rejection], out)
     else if (isOpen) this.#aborts.push(request)
-    else this.#answerCommitted(request, out)
+    else this.#respondOnCommit(request, out)
   }
 
-  #refusal (problem: number): number {
+  #rejection (problem: number): number {
     return problem === ErrorCode.NONE && this.waitingCount >= waitingMax ? ErrorCode.NOT_ENOUGH_REPLICAS : problem
   }
 
   /** Once the producer's last marker here cannot be cut any more. */
-  #answerCommitted (request: AbortTransaction, out: Outbox): void {
+  #respondOnCommit (request: AbortTransaction, out: Outbox): void {
     const ended = this.#state.producers.endedOf(request.producerId)
     this.#waiting.push({ request, errorCodes: [ErrorCode.NONE], end: ended === undefined ? 0 : ended.offset + 1 })
     this.advanced(out)
@@ -148,7 +148,7 @@ export class Markers {
   }
 
   /** Leader only: looks for transactions that hang. Call it now and then. */
-  look (out: Outbox, now: number): void {
+  checkHanging (out: Outbox, now: number): void {
     const { transactions } = this.#state
     const hanging = transactions?.hanging(now, hangingPace.openMsMax) ?? []
     this.#hangingCount = hanging.length
@@ -157,13 +157,13 @@ export class Markers {
     for (const producerId of [...hanging, ...inherited]) this.#outcomes.search(producerId, transactions!, out)
   }
 
-  #answerAborts (producerId: number, errorCode: number, out: Outbox): void {
-    const isAnswered = (request: AbortTransaction): boolean => request.producerId === producerId
-    const answered = this.#aborts.filter(isAnswered)
-    this.#aborts = this.#aborts.filter(request => !isAnswered(request))
-    for (const request of answered) {
-      if (errorCode === ErrorCode.NONE) this.#answerCommitted(request, out)
-      else this.#answer(request, [errorCode], out)
+  #respondToAborts (producerId: number, errorCode: number, out: Outbox): void {
+    const isOfProducer = (request: AbortTransaction): boolean => request.producerId === producerId
+    const aborts = this.#aborts.filter(isOfProducer)
+    this.#aborts = this.#aborts.filter(request => !isOfProducer(request))
+    for (const request of aborts) {
+      if (errorCode === ErrorCode.NONE) this.#respondOnCommit(request, out)
+      else this.#respond(request, [errorCode], out)
     }
   }
 
@@ -182,8 +182,8 @@ export class Markers {
   }
 
   /** @returns whether it was the answer of a coordinator to a question of this one */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    return this.#outcomes.answered(reply, this.#state.transactions, out, now)
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    return this.#outcomes.onReply(reply, this.#state.transactions, out, now)
   }
 
   /** The high watermark may have moved. */
@@ -193,19 +193,19 @@ export class Markers {
     const done = this.#waiting.filter(({ end }) => end <= highWatermark)
     if (done.length === 0) return
     this.#waiting = this.#waiting.filter(({ end }) => end > highWatermark)
-    for (const { request, errorCodes } of done) this.#answer(request, errorCodes, out)
+    for (const { request, errorCodes } of done) this.#respond(request, errorCodes, out)
   }
 
   /** What waits has an unknown outcome. */
   deposed (out: Outbox): void {
     this.#outcomes.deposed()
     for (const { request, errorCodes } of this.#waiting.splice(0)) {
-      this.#answer(request, errorCodes.map(() => ErrorCode.NOT_LEADER_OR_FOLLOWER), out)
+      this.#respond(request, errorCodes.map(() => ErrorCode.NOT_LEADER_OR_FOLLOWER), out)
     }
-    for (const request of this.#aborts.splice(0)) this.#answer(request, [ErrorCode.NOT_LEADER_OR_FOLLOWER], out)
+    for (const request of this.#aborts.splice(0)) this.#respond(request, [ErrorCode.NOT_LEADER_OR_FOLLOWER], out)
   }
 
-  #answer (
+  #respond (
     { kind, replyTo, correlation }: WriteMarkers | AbortTransaction,
     errorCodes: readonly number[],
     out: Outbox

@@ -232,12 +232,12 @@ export type PartitionRequest =
   HalfPollEnd
 
 /** What wants an answer, unlike the end of a wait. */
-export type AnsweredRequest = Exclude<PartitionRequest, Unwatch | HalfPollEnd>
-export const isAnswered = (request: PartitionRequest): request is AnsweredRequest =>
+export type RequestWithReply = Exclude<PartitionRequest, Unwatch | HalfPollEnd>
+export const expectsReply = (request: PartitionRequest): request is RequestWithReply =>
   request.kind !== 'unwatch' && request.kind !== 'half-poll-end'
 
 /** What a request that is refused is answered with, besides the error. */
-const refusals = {
+const rejections = {
   append: { kind: 'appended', baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 },
   fetch: { kind: 'fetched', highWatermark: -1, lastStableOffset: -1, logStartOffset: -1, plan: null },
   'list-offset': { kind: 'listed-offset', offset: -1, leaderEpoch: -1, plan: null },
@@ -246,7 +246,7 @@ const refusals = {
   'describe-producers': { kind: 'producers-described', producers: [] },
   'abort-transaction': { kind: 'transaction-aborted' },
   'describe-log': { kind: 'log-described', bytes: 0, lag: 0 },
-  'pending-ask': { kind: 'pending-answered', messages: [] },
+  'pending-command': { kind: 'pending-reply', messages: [] },
   'pending-list': {
     kind: 'pending-listed',
     pending: 0,
@@ -262,8 +262,8 @@ const refusals = {
 }
 
 /** Returns the answer of a partition that does not do what it is asked. What only partitions of internal topics are asked is undeliverable. */
-export function refusal ({ kind, correlation }: AnsweredRequest, errorCode: number): Reply {
-  if (!(kind in refusals)) return undeliverable(correlation, 'restarting')
-  const answer: Reply & { readonly errorCode: number } = { ...refusals[kind], correlation, errorCode }
-  return answer
+export function rejection ({ kind, correlation }: RequestWithReply, errorCode: number): Reply {
+  if (!(kind in rejections)) return undeliverable(correlation, 'restarting')
+  const reply: Reply & { readonly errorCode: number } = { ...rejections[kind], correlation, errorCode }
+  return reply
 }

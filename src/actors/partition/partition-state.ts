@@ -80,10 +80,10 @@ export class PartitionState implements DerivedState {
       const type = hiddenTypeOf(batch, 0)
       if (type === ControlType.put) return this.put(batch, baseOffsetOf(batch, 0))
       // Those that were put before may be in no file any more.
-      if (type === ControlType.carried) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
+      if (type === ControlType.relocated) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
       if (type === ControlType.repeated) return this.wrote(batch, baseOffsetOf(batch, 0))
       const control = controlRecordOf(batch)
-      if (control?.type === ControlType.logStart) this.starts.stands(baseOffsetOf(batch, 0), control.offset)
+      if (control?.type === ControlType.logStart) this.starts.add(baseOffsetOf(batch, 0), control.offset)
       return
     }
     this.wrote(batch, baseOffsetOf(batch, 0))

@@ -9,9 +9,9 @@ export interface PendingName {
   readonly ownId: string | null
 }
 
-/** Answered with {@link PendingAnswered}, in the order asked: a query after a round with the other replicas, the others when that is committed. Delayed messages are cancelled and rescheduled, half messages committed and rolled back; the state in the answer says what a message came to. */
-export interface PendingAsk extends Request {
-  readonly kind: 'pending-ask'
+/** Answered with {@link PendingReply}, in the order asked: a query after a round with the other replicas, the others when that is committed. Delayed messages are cancelled and rescheduled, half messages committed and rolled back; the state in the answer says what a message came to. */
+export interface PendingCommand extends Request {
+  readonly kind: 'pending-command'
   readonly action: 'query' | 'cancel' | 'reschedule' | 'commit' | 'roll-back'
   /** `dueMs`, milliseconds since 1970, counts for `reschedule` alone. */
   readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number }>
@@ -30,8 +30,8 @@ export interface PendingMessage {
   readonly deliveredOffset: number
 }
 
-export interface PendingAnswered extends Reply {
-  readonly kind: 'pending-answered'
+export interface PendingReply extends Reply {
+  readonly kind: 'pending-reply'
   readonly errorCode: number
   readonly messages: readonly PendingMessage[]
 }
@@ -104,4 +104,4 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest = PendingAsk | PendingList | HalfList
+export type PendingRequest = PendingCommand | PendingList | HalfList

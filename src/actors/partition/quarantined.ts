@@ -1,7 +1,7 @@
 /** Stands in for a partition whose log is damaged: it answers every request with a storage error, so that nothing unsound is served. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Actor, Outbox } from '../../runtime/actor.ts'
-import { isAnswered, type PartitionRequest, refusal } from './messages.ts'
+import { expectsReply, type PartitionRequest, rejection } from './messages.ts'
 
 export class QuarantinedPartition implements Actor<PartitionRequest> {
   readonly #onClosed: () => void
@@ -15,8 +15,8 @@ export class QuarantinedPartition implements Actor<PartitionRequest> {
   }
 
   receive (message: PartitionRequest, out: Outbox): void {
-    if ('replyTo' in message && isAnswered(message)) {
-      out.tell(message.replyTo, refusal(message, ErrorCode.KAFKA_STORAGE_ERROR))
+    if ('replyTo' in message && expectsReply(message)) {
+      out.tell(message.replyTo, rejection(message, ErrorCode.KAFKA_STORAGE_ERROR))
     }
   }
 }

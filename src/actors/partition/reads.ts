@@ -44,12 +44,12 @@ export class Reads {
   }
 
   /** Returns the end of what readers of committed messages are shown below `end`: where the oldest transaction begins whose outcome is not certain. */
-  #stableEnd (end: Offset): Offset {
+  #lastStableOffset (end: Offset): Offset {
     const { transactions } = this.#state
     // Its first batch may have gone with the log's start.
     return transactions === undefined
       ? end
-      : Math.min(end, Math.max(this.#start, transactions.stableEnd(end))) as Offset
+      : Math.min(end, Math.max(this.#start, transactions.lastStableOffset(end))) as Offset
   }
 
   /** Exclusive: the end of what clients wait for. Behind it stand only batches that they are not given. */
@@ -58,8 +58,8 @@ export class Reads {
   }
 
   /** As {@link visibleEnd}, for readers of committed messages. What was aborted is worth an answer: it takes them to the end. */
-  get visibleStableEnd (): Offset {
-    return this.#replica.log.visibleEnd(this.#stableEnd(this.end))
+  get visibleLastStableOffset (): Offset {
+    return this.#replica.log.visibleEnd(this.#lastStableOffset(this.end))
   }
 
   get size (): { readonly bytes: number, readonly lag: number } {
@@ -103,10 +103,10 @@ export class Reads {
   }
 
   /** @param confirmed  this leads: nobody else can, or a majority has said so since the fetch came */
-  answerFetch (fetch: Fetch, out: Outbox, confirmed = false): void {
+  respondToFetch (fetch: Fetch, out: Outbox, confirmed = false): void {
     const { log, readable } = this.#replica
     const highWatermark = this.end
-    const lastStableOffset = this.#stableEnd(highWatermark)
+    const lastStableOffset = this.#lastStableOffset(highWatermark)
     const logStartOffset = this.#start
     const { replyTo, correlation, offset } = fetch
     let errorCode = this.fetchProblem(fetch, confirmed)
@@ -159,7 +159,7 @@ export class Reads {
 
   listOffset ({ replyTo, correlation, timestamp, leaderEpoch, committedOnly }: ListOffset, out: Outbox): void {
     const { log, term, highWatermark, established } = this.#replica
-    const answer = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
+    const respond = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
       const epoch = offset >= 0 ? Math.max(0, offset < log.logEndOffset ? log.termAt(offset as Offset) ?? 0 : term) : -1
       out.tell<ListedOffset>(replyTo, {
         kind: 'listed-offset',
@@ -171,24 +171,24 @@ export class Reads {
       })
     }
     const errorCode = this.leaderProblem(leaderEpoch)
-    if (errorCode !== ErrorCode.NONE) return answer(errorCode, -1)
+    if (errorCode !== ErrorCode.NONE) return respond(errorCode, -1)
     switch (timestamp) {
       case offsetQuery.earliest:
       case offsetQuery.earliestLocal:
-        return answer(ErrorCode.NONE, this.#start)
+        return respond(ErrorCode.NONE, this.#start)
       case offsetQuery.latestTiered:
-        return answer(ErrorCode.NONE, -1)
+        return respond(ErrorCode.NONE, -1)
       default:
     }
     // Until the mark is known to be no older than what an earlier leader told, what lies above it may be what is asked for.
-    if (!established) return answer(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
-    const end = committedOnly === true ? this.#stableEnd(highWatermark) : highWatermark
-    if (timestamp === offsetQuery.latest) return answer(ErrorCode.NONE, end)
-    answer(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
+    if (!established) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
+    const end = committedOnly === true ? this.#lastStableOffset(highWatermark) : highWatermark
+    if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
+    respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
   }
 
   /** The question is for a leader, and about an epoch that has not begun here. */
-  isUnbegun ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
+  isFutureEpoch ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
     return leaderEpoch > this.#replica.term && this.leaderProblem(currentLeaderEpoch) === ErrorCode.NONE
   }
 
@@ -197,10 +197,10 @@ export class Reads {
    *
    * @param confirmed  this leads: nobody else can, or a majority has said so since the question came
    */
-  epochEnd (question: EpochEnd, out: Outbox, confirmed = false): void {
-    const { replyTo, correlation, leaderEpoch, currentLeaderEpoch } = question
+  epochEnd (request: EpochEnd, out: Outbox, confirmed = false): void {
+    const { replyTo, correlation, leaderEpoch, currentLeaderEpoch } = request
     const { log, term } = this.#replica
-    const errorCode = this.isUnbegun(question) && !confirmed
+    const errorCode = this.isFutureEpoch(request) && !confirmed
       ? ErrorCode.UNKNOWN_LEADER_EPOCH
       : this.leaderProblem(currentLeaderEpoch)
     let end = { term: -1, endOffset: -1 }

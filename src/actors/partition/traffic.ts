@@ -5,7 +5,7 @@
 import type { ThreadIndex } from '../../base/domain/ids.ts'
 
 /** A window is judged when this many requests have come and it is this old. */
-const requestsPerLook = 128
+const requestsPerCheck = 128
 const windowMs = 200
 /** With fewer requests a second a move would cost more than it saves. */
 const requestsPerSecondMin = 200
@@ -41,11 +41,11 @@ export class Traffic {
   count (thread: number, now: number): ThreadIndex | undefined {
     if (thread >= this.#counts.length) return undefined
     this.#counts[thread]! += 1
-    if (++this.#total % requestsPerLook !== 0 || now - this.#windowStart < windowMs) return undefined
-    return this.#judge(now)
+    if (++this.#total % requestsPerCheck !== 0 || now - this.#windowStart < windowMs) return undefined
+    return this.#chooseThread(now)
   }
 
-  #judge (now: number): ThreadIndex | undefined {
+  #chooseThread (now: number): ThreadIndex | undefined {
     let busiest = 0
     for (let thread = 1; thread < this.#counts.length; thread++) {
       if (this.#counts[thread]! > this.#counts[busiest]!) busiest = thread

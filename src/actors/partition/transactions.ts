@@ -156,7 +156,7 @@ export class Transactions {
   }
 
   /** Exclusive: up to here the outcome of all transactions is certain. @param end  exclusive: what is committed, and durable here */
-  stableEnd (end: number): number {
+  lastStableOffset (end: number): number {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
   }
 

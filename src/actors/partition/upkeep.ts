@@ -21,7 +21,7 @@ import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 
 /** While a partition is written to: checkpoints, and the syncs of `interval`. */
-const upkeepMs = 1000
+const maintenanceMs = 1000
 export const retentionPace = { checkMs: 30_000 } // less in simulations, which last a minute
 /** So much is appended between two snapshots of the producers: what a start after a crash reads again at most, and a little more. */
 const snapshotBytes = 64 * 1024 * 1024
@@ -30,17 +30,17 @@ const producerIdleMsMax = 24 * 3600 * 1000
 /** A producer that writes old timestamps is kept for one or two such periods: longer than clients retry by default. */
 const retryPeriodMs = 10 * 60_000
 
-interface UpkeepDue extends Message {
-  readonly kind: 'upkeep'
+interface MaintenanceDue extends Message {
+  readonly kind: 'maintenance'
 }
 interface RetentionCheck extends Message {
   readonly kind: 'retention-check'
 }
-export type UpkeepMessage = UpkeepDue | RetentionCheck
-const upkeepDue: UpkeepDue = { kind: 'upkeep' }
+export type MaintenanceMessage = MaintenanceDue | RetentionCheck
+const maintenanceDue: MaintenanceDue = { kind: 'maintenance' }
 const retentionCheck: RetentionCheck = { kind: 'retention-check' }
 
-export interface UpkeepOptions {
+export interface MaintenanceOptions {
   readonly replica: Replica
   readonly state: PartitionState
   readonly deletions: Deletions
@@ -56,8 +56,8 @@ interface Snapshot {
   readonly bytes: Uint8Array
 }
 
-export class Upkeep {
-  readonly #options: UpkeepOptions
+export class Maintenance {
+  readonly #options: MaintenanceOptions
   readonly #replica: Replica
   readonly #deletions: Deletions
   readonly #pending: Pending
@@ -74,7 +74,7 @@ export class Upkeep {
   /** Where the log ended when the previous and the present retry period began, and when the present one ends. */
   #recent: { readonly from: number, readonly nextFrom: number, readonly untilMs: number }
 
-  constructor (options: UpkeepOptions) {
+  constructor (options: MaintenanceOptions) {
     this.#options = options
     this.#replica = options.replica
     this.#deletions = options.deletions
@@ -90,9 +90,9 @@ export class Upkeep {
     out.timer(retentionPace.checkMs, retentionCheck)
   }
 
-  receive (message: UpkeepMessage, out: Outbox, now: number): void {
-    if (message.kind === 'upkeep') this.#keepUp(out, now)
-    else out.timer(this.#applyRetention(out, now) ? retentionPace.checkMs : 2 * upkeepMs, retentionCheck)
+  receive (message: MaintenanceMessage, out: Outbox, now: number): void {
+    if (message.kind === 'maintenance') this.#keepUp(out, now)
+    else out.timer(this.#applyRetention(out, now) ? retentionPace.checkMs : 2 * maintenanceMs, retentionCheck)
   }
 
   /** A segment goes in several steps: it is closed, its producers are saved, and only then it is removed. @returns whether there is more to do */
@@ -129,23 +129,24 @@ export class Upkeep {
       this.#written = true
     }
     if (this.#isSet) return
-    const isWaiting = log.needsUpkeep || this.#deletions.isWaiting || this.#canSaveSnapshot || this.#isDeletedUnsaved
-    if (this.#written || isWaiting || this.#pending.needsUpkeep) this.#set(out)
+    const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot ||
+      this.#isDeletedUnsaved
+    if (this.#written || isWaiting || this.#pending.needsMaintenance) this.#set(out)
   }
 
   /** An idle partition has no timer for this: the first append after a pause sets it, and it ends one round after the last. */
   #set (out: Outbox): void {
     if (this.#isSet) return
     this.#isSet = true
-    out.timer(Math.min(upkeepMs, this.#options.limits().flushIntervalMs), upkeepDue)
+    out.timer(Math.min(maintenanceMs, this.#options.limits().flushIntervalMs), maintenanceDue)
   }
 
   #keepUp (out: Outbox, now: number): void {
     const { log } = this.#replica
     this.#isSet = false
     this.#noteSaved()
-    const due = now - this.#checkpointedAt >= upkeepMs
-    if (due && this.#pending.needsUpkeep) {
+    const due = now - this.#checkpointedAt >= maintenanceMs
+    if (due && this.#pending.needsMaintenance) {
       if (this.#pending.needsPromptRetention) this.#removeFiles(this.#options.wallMs(now), out)
       else this.#pending.releaseFiles(out)
     }
@@ -155,7 +156,7 @@ export class Upkeep {
       if (this.#isDeletedUnsaved && this.#snapshot === undefined) this.#takeSnapshot()
       log.checkpoint(out, this.#takeSavableSnapshot())
       this.#fileAborted(out)
-      this.#pending.lookForRoom(out, now)
+      this.#pending.checkSpace(out, now)
     }
     const again = this.#written || !due
     this.#written = false
@@ -173,7 +174,7 @@ export class Upkeep {
   #noteSaved (): void {
     const { log } = this.#replica
     const { state } = this.#options
-    const cannotWait = (log.refusal === 'full' || log.snapshotLacksSpace) && state.highestJob === 0
+    const cannotWait = (log.rejection === 'full' || log.snapshotLacksSpace) && state.highestJob === 0
     state.savedEnd = cannotWait ? this.#replica.state.neededFrom(log.snapshotOffset) : log.snapshotOffset
   }
 
@@ -217,13 +218,13 @@ export class Upkeep {
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
     const wallMs = this.#options.wallMs(now)
-    check.askClock(now)
+    check.readClock(now)
     state.producers.expire(wallMs - producerIdleMsMax, recentFrom)
     state.dedup?.expire(wallMs)
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)
     this.#fileAborted(out)
-    this.#pending.lookForRoom(out, now)
+    this.#pending.checkSpace(out, now)
     this.#pending.shrink(out)
     const isCovered = this.#removeFiles(wallMs, out)
     this.watchLog(out)

@@ -29,17 +29,17 @@ export class WaitingAppends {
     this.#count++
   }
 
-  /** Hands every append that ends at or below `end` to `answer`, and forgets it. */
+  /** Hands every append that ends at or below `end` to `respond`, and forgets it. */
   take (
     end: number,
-    answer: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void
+    respond: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void
   ): void {
     const mask = this.#ends.length - 1
     while (this.#count > 0 && this.#ends[this.#head]! <= end) {
       const slot = this.#head
       this.#head = (slot + 1) & mask
       this.#count--
-      answer(
+      respond(
         this.#replyTos[slot]! as ActorId,
         this.#correlations[slot]!,
         this.#baseOffsets[slot]!,

@@ -17,7 +17,7 @@ import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages
 /** What is due within this time is told to the wheel. */
 const aheadMs = 600_000
 /** Stands for the look, where others are numbers of rows. */
-const look = 2 ** 32 - 1
+const scanItem = 2 ** 32 - 1
 /** Wrong entries that the wheel may have besides as many as there are rows. */
 const staleMax = 65_536
 /** How long the wheel is watched by one question. */
@@ -29,10 +29,10 @@ export class Alarms {
   /** The wheel was told of rows that are due by then; inclusive. */
   #until = -Infinity
   /** The wheel knows of a look. */
-  #looks = false
+  #isScanScheduled = false
   /** For the wheel, gathered in a turn: rows, and when they are due. */
   #items: number[] = []
-  #dues: number[] = []
+  #dueTimes: number[] = []
   /** Rows that the wheel will tell of in vain, about: they ended, or have another time. */
   #stale = 0
   /** The question that watches the wheel; 0: there is none. */
@@ -48,14 +48,14 @@ export class Alarms {
     if (this.#watch === 0) this.watch(out)
     this.forget(out)
     this.#stale = 0
-    this.#lookAt(0)
+    this.#scheduleScan(0)
   }
 
   /** The row has this time now. */
   set (row: number): void {
     const due = this.#rows().due(row)
     if (due <= this.#until) this.#add(row, due)
-    else if (!this.#looks) this.#lookAgain()
+    else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
 
   /** The wheel may tell of one more row in vain. */
@@ -68,9 +68,9 @@ export class Alarms {
    * @returns false: these and all earlier ones date from before {@link begin}; the wheel will name the due ones again
    */
   rang (items: readonly number[], nowMs: number): boolean {
-    const hasLooked = this.#until !== -Infinity
-    if (items.includes(look)) this.#look(nowMs)
-    return hasLooked
+    const hasScanned = this.#until !== -Infinity
+    if (items.includes(scanItem)) this.#scan(nowMs)
+    return hasScanned
   }
 
   /** Tells the wheel what was gathered. */
@@ -78,17 +78,22 @@ export class Alarms {
     // Cancelled rows must not fill the wheel: what is still right is told anew.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
     if (this.#items.length === 0) return
-    out.tell<WheelAdd>(this.#wheel, { kind: 'wheel-add', owner: out.self, items: this.#items, dues: this.#dues })
+    out.tell<WheelAdd>(this.#wheel, {
+      kind: 'wheel-add',
+      owner: out.self,
+      items: this.#items,
+      dueTimes: this.#dueTimes
+    })
     this.#items = []
-    this.#dues = []
+    this.#dueTimes = []
   }
 
   forget (out: Outbox): void {
     out.tell<WheelForget>(this.#wheel, { kind: 'wheel-forget', owner: out.self })
     this.#items = []
-    this.#dues = []
+    this.#dueTimes = []
     this.#until = -Infinity
-    this.#looks = false
+    this.#isScanScheduled = false
   }
 
   /** Asks what is never answered: so this hears of a crash of the wheel, which loses all that it was told. */
@@ -97,7 +102,7 @@ export class Alarms {
   }
 
   /** @returns whether that was the question that watches the wheel; now there is none */
-  unanswered (correlation: number): boolean {
+  onUndeliverable (correlation: number): boolean {
     if (correlation !== this.#watch) return false
     this.#watch = 0
     return true
@@ -109,34 +114,34 @@ export class Alarms {
 
   #add (item: number, due: number): void {
     this.#items.push(item)
-    this.#dues.push(due)
+    this.#dueTimes.push(due)
   }
 
-  #lookAt (dueMs: number): void {
-    this.#looks = true
-    this.#add(look, dueMs)
+  #scheduleScan (dueMs: number): void {
+    this.#isScanScheduled = true
+    this.#add(scanItem, dueMs)
   }
 
   /** Tells of the rows that have come closer. */
-  #look (nowMs: number): void {
-    this.#looks = false
+  #scan (nowMs: number): void {
+    this.#isScanScheduled = false
     const rows = this.#rows()
-    const told = this.#until
+    const scheduledUntil = this.#until
     // The clock may have been put back.
-    const until = this.#until = Math.max(told, nowMs + aheadMs)
+    const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
       const due = rows.due(row)
       const state = rows.state(row)
-      if (due <= told || state === 0 || state === RowState.inDoubt || state === RowState.open) continue
+      if (due <= scheduledUntil || state === 0 || state === RowState.inDoubt || state === RowState.open) continue
       if (due <= until) this.#add(row, due)
       else isMore = true
     }
-    if (isMore) this.#lookAgain()
+    if (isMore) this.#scheduleNextScan()
   }
 
   /** Not at once, if the last look was a moment ago: each goes through all rows. */
-  #lookAgain (): void {
-    this.#lookAt(Math.max(0, this.#until - aheadMs / 2))
+  #scheduleNextScan (): void {
+    this.#scheduleScan(Math.max(0, this.#until - aheadMs / 2))
   }
 }

@@ -10,7 +10,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 /** Called once. `outcome`: how the row ended; undefined: it is still there, and free. */
 export type RowFree = (outcome: PendingStatus | undefined, out: Outbox) => void
 
-const nobody: RowFree[] = []
+const noWaiters: RowFree[] = []
 
 export class BusyRows {
   readonly #rows = new NumberMap<RowFree[]>()
@@ -26,13 +26,13 @@ export class BusyRows {
   /** The first entry that is folded frees the row, so a second one would free it while it is picked again. */
   add (row: number): void {
     assert(!this.has(row), 'a row has one entry in flight at most')
-    this.#rows.set(row, nobody)
+    this.#rows.set(row, noWaiters)
   }
 
   /** The row is busy from now on, if it was not. */
   wait (row: number, free: RowFree): void {
-    const waiting = this.#rows.get(row) ?? nobody
-    if (waiting === nobody) this.#rows.set(row, [free])
+    const waiting = this.#rows.get(row) ?? noWaiters
+    if (waiting === noWaiters) this.#rows.set(row, [free])
     else waiting.push(free)
   }
 

@@ -10,7 +10,7 @@
  */
 import type { Rows } from '../../pending/rows.ts'
 import type { PendingLog } from './ports.ts'
-import type { Room } from './room.ts'
+import type { DiskSpace } from './room.ts'
 
 /** Dead bytes that may stay besides as many as there are living ones: so much, and at most so many segments. */
 const slackBytesMax = 32 << 20
@@ -20,20 +20,20 @@ const slackFilesMax = 8
 /** On a disk that is short of room, a run is carried if it has one dead byte for so many living ones. */
 const livingPerDeadMax = 32
 
-export type CarryRoom = Pick<Room, 'isShort' | 'floorBytes' | 'roundBytes'>
+export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>
 
 /**
  * @param entryBytes  what a carried message takes besides its body
  * @returns the exclusive end of each file in the run; empty: nothing is worth carrying, or there is no room for it
  */
-export function planCarry (log: PendingLog, rows: Rows, room: CarryRoom, entryBytes: number): number[] {
-  const usualSlack = Math.min(slackBytesMax, slackSegmentsMax * log.config.segmentBytesMax)
-  const slack = room.isShort ? Math.min(usualSlack, room.floorBytes / 8) : usualSlack
-  const livingWeight = room.isShort ? 1 + 1 / livingPerDeadMax : 2
+export function planRelocation (log: PendingLog, rows: Rows, space: RelocationSpace, entryBytes: number): number[] {
+  const baseSlack = Math.min(slackBytesMax, slackSegmentsMax * log.config.segmentBytesMax)
+  const slack = space.isShort ? Math.min(baseSlack, space.floorBytes / 8) : baseSlack
+  const livingWeight = space.isShort ? 1 + 1 / livingPerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
   // The files that are about to go may make enough room.
-  if (room.isShort && oldestSegment !== segments[0]!.base) return []
+  if (space.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
   let [living, gain, bestGain, bestCount] = [0, 0, slack, 0]
   let affordableCount = 0
@@ -49,7 +49,7 @@ export function planCarry (log: PendingLog, rows: Rows, room: CarryRoom, entryBy
     gain += Math.max(size, slack / slackFilesMax) - livingWeight * bytes
     if (gain > bestGain) [bestGain, bestCount] = [gain, ends.length]
     // No file goes before the whole run is carried, and until then its messages are on the disk twice.
-    if (living <= room.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
+    if (living <= space.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
   }
   return ends.slice(0, Math.min(bestCount, affordableCount))
 }

@@ -7,7 +7,7 @@
  *                 |                 |     |                                  carried [ m m m ]
  *                 +-----------------+-----+--------------------------------------^
  * ```
- * One round goes once through all rows and empties all the files that {@link planCarry} chose.
+ * One round goes once through all rows and empties all the files that {@link planRelocation} chose.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -18,9 +18,9 @@ import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
-import { planCarry } from './carry-plan.ts'
+import { planRelocation } from './carry-plan.ts'
 import type { PendingReads } from './reads.ts'
-import type { Room } from './room.ts'
+import type { DiskSpace } from './room.ts'
 import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
@@ -35,7 +35,7 @@ const pauseMs = 1
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
 /** What the entry of a message or job with short names takes. */
-const usualEntryBytes = 56
+const typicalEntryBytes = 56
 
 interface Round {
   /** Exclusive: the messages of all files below it are carried. */
@@ -47,17 +47,17 @@ interface Batch extends RowBodies {
   bytes: number
 }
 
-export interface PendingCarryRead extends Message {
-  readonly kind: 'pending-carry-read'
-  readonly carried: Batch
+export interface PendingRelocationRead extends Message {
+  readonly kind: 'pending-relocation-read'
+  readonly relocated: Batch
 }
-export interface PendingCarryStep extends Message {
-  readonly kind: 'pending-carry-step'
+export interface PendingRelocationStep extends Message {
+  readonly kind: 'pending-relocation-step'
   readonly round: Round
 }
-export type CarryMessage = PendingCarryRead | PendingCarryStep
+export type RelocationMessage = PendingRelocationRead | PendingRelocationStep
 
-export interface CarryOptions {
+export interface RelocationOptions {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   readonly share: TurnShare
@@ -65,12 +65,12 @@ export interface CarryOptions {
   readonly holdsJobs?: boolean
 }
 
-export class Carry {
+export class Relocation {
   readonly window: WriteWindow
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #busy: BusyRows
-  readonly #room: Room
+  readonly #space: DiskSpace
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
@@ -79,15 +79,15 @@ export class Carry {
   /** The first file of the last round. */
   #oldest = -1
   /** The largest average of a batch so far. If long own ids counted as dead bytes, they would be carried for ever. */
-  #entryBytes = usualEntryBytes
+  #entryBytes = typicalEntryBytes
 
-  constructor ({ replica, reads, share, holdsJobs }: CarryOptions, busy: BusyRows, room: Room) {
+  constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusyRows, space: DiskSpace) {
     this.window = new WriteWindow(replica.log, share)
     this.#entries = new EntryWriter(holdsJobs)
     this.#replica = replica
     this.#reads = reads
     this.#busy = busy
-    this.#room = room
+    this.#space = space
   }
 
   get isRunning (): boolean {
@@ -95,22 +95,22 @@ export class Carry {
   }
 
   /** Begins a round if there is reason to. Call it now and then. */
-  look (store: PendingStore, out: Outbox): void {
+  check (store: PendingStore, out: Outbox): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
-    const ends = planCarry(this.#replica.log, store.rows, this.#room, this.#entryBytes)
+    const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes)
     if (ends.length === 0) return
     // While a busy, open or unreadable message holds the oldest file, emptying later ones frees nothing.
     const { oldestSegment } = store.rows
     this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
     this.#oldest = oldestSegment
-    this.#room.roundBegun(store.rows.bytesBefore(this.#round.end))
+    this.#space.roundBegun(store.rows.bytesBefore(this.#round.end))
     this.#step(this.#round, store, out)
   }
 
-  received (message: CarryMessage, store: PendingStore, dateMs: number, out: Outbox): void {
-    if (message.kind === 'pending-carry-step') {
+  received (message: RelocationMessage, store: PendingStore, dateMs: number, out: Outbox): void {
+    if (message.kind === 'pending-relocation-step') {
       if (message.round === this.#round && this.#reading === undefined) this.#step(message.round, store, out)
-    } else if (message.carried === this.#reading) this.#append(message.carried, store, dateMs, out)
+    } else if (message.relocated === this.#reading) this.#append(message.relocated, store, dateMs, out)
   }
 
   /** Gives back the buffer of an earlier round. */
@@ -127,11 +127,11 @@ export class Carry {
 
   /** Picks the next messages of the files. Busy and open ones leave by themselves, or are found in the next round. */
   #step (round: Round, store: PendingStore, out: Outbox): void {
-    if (!this.#replica.canAppend || this.#room.carryBytes <= 0) {
+    if (!this.#replica.canAppend || this.#space.relocationBytes <= 0) {
       this.#round = undefined
       return
     }
-    if (!this.window.isOpen || !this.#room.allowsCarry) return this.#goOn(store, waitMs, out)
+    if (!this.window.isOpen || !this.#space.allowsRelocation) return this.#resume(store, waitMs, out)
     const { rows: table } = store
     const end = Math.min(table.end, round.next + stepRows)
     const rows: number[] = []
@@ -146,9 +146,9 @@ export class Carry {
       files.add(table.segment(row))
       bytes += table.bodyBytes(row) + this.#entryBytes
     }
-    if (rows.length === 0) return this.#goOn(store, pauseMs, out)
+    if (rows.length === 0) return this.#resume(store, pauseMs, out)
     this.#reading = { rows, bodies: [], bytes }
-    const finished: PendingCarryRead = { kind: 'pending-carry-read', carried: this.#reading }
+    const finished: PendingRelocationRead = { kind: 'pending-relocation-read', relocated: this.#reading }
     const read = readBodies(this.#reading, store, this.#replica, this.#reads, finished)
     this.#reading.bytes += read.gapsBytes
     this.window.take(this.#reading.bytes)
@@ -169,15 +169,15 @@ export class Carry {
       entries.reserve(body.length)
       entries.bytes.set(body, entries.end)
       entries.end += body.length
-      entries.carried(table.id(row), table.columns(row), body.length)
+      entries.relocated(table.id(row), table.columns(row), body.length)
     }
     if (entries.count > 0) {
       this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
-      const batch = entries.frame(0, { type: ControlType.carried, offsets: 1, timestampMs })
+      const batch = entries.frame(0, { type: ControlType.relocated, offsets: 1, timestampMs })
       this.#appendedEnd = this.#replica.append(batch, out)
     }
     this.window.appended(bytes)
-    this.#goOn(store, pauseMs, out)
+    this.#resume(store, pauseMs, out)
     if (left.length === 0) return
     // They stay where they are, and may have become due meanwhile.
     for (const row of left) this.#busy.free(row, out)
@@ -185,9 +185,9 @@ export class Carry {
     if (this.#replica.canAppend) this.#replica.cannotRead(table.segment(left[0]!) as Offset, out)
   }
 
-  #goOn ({ rows }: PendingStore, delayMs: number, out: Outbox): void {
+  #resume ({ rows }: PendingStore, delayMs: number, out: Outbox): void {
     const round = this.#round!
-    if (round.next < rows.end) out.timer<PendingCarryStep>(delayMs, { kind: 'pending-carry-step', round })
+    if (round.next < rows.end) out.timer<PendingRelocationStep>(delayMs, { kind: 'pending-relocation-step', round })
     else this.#round = undefined
   }
 }

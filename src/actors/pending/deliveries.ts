@@ -22,7 +22,7 @@ import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingReads } from './reads.ts'
-import type { Room } from './room.ts'
+import type { DiskSpace } from './room.ts'
 import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
@@ -79,7 +79,7 @@ export class Deliveries {
   readonly #state: PendingState
   readonly #reads: PendingReads
   readonly #busy: BusyRows
-  readonly #room: Room
+  readonly #space: DiskSpace
   readonly #share: TurnShare
   /** The next turn is asked for. */
   #waits = false
@@ -92,9 +92,9 @@ export class Deliveries {
   readonly #entries = new EntryWriter()
   #messages = new Uint8Array(0)
 
-  constructor ({ replica, state, reads, metrics, share }: DeliveriesOptions, busy: BusyRows, room: Room) {
+  constructor ({ replica, state, reads, metrics, share }: DeliveriesOptions, busy: BusyRows, space: DiskSpace) {
     this.window = new WriteWindow(replica.log, share)
-    this.#room = room
+    this.#space = space
     this.#state = state
     this.#metrics = metrics
     this.#replica = replica
@@ -136,19 +136,19 @@ export class Deliveries {
   }
 
   /** The disk has no room for them. If their rows stayed busy they could not be carried, which might make room. */
-  refuseCommits (out: Outbox): void {
-    while (this.hasCommits) this.#giveBack(this.#committed.splice(0), out)
+  rejectCommits (out: Outbox): void {
+    while (this.hasCommits) this.#release(this.#committed.splice(0), out)
   }
 
   /** Goes on as far as the log takes it. */
   advance (store: PendingStore, out: Outbox): void {
-    if (this.#room.isShortForDeliveries) return
+    if (this.#space.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
       if (!this.#replica.canAppend) return
       // Rows of commits are busy before they are picked, and only a delivery frees them.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
-      if (!this.window.isOpen || !this.#room.allowsDelivery) return this.#wait(waitMs, out)
+      if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
       const delivery = this.#pick(store)
       if (delivery === undefined) return
       this.#open.push(delivery)
@@ -226,7 +226,7 @@ export class Deliveries {
     if (unread.length < rows.length) this.#write(delivery, store, wallMs, out)
     this.window.appended(delivery.bytes)
     if (unread.length === 0) return
-    this.#giveBack(unread, out)
+    this.#release(unread, out)
     this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
   }
 
@@ -260,12 +260,12 @@ export class Deliveries {
     for (const { rows, bytes } of deliveries) {
       this.window.appended(bytes)
       this.due(rows, Infinity, store)
-      this.#giveBack(rows, out)
+      this.#release(rows, out)
     }
   }
 
   /** These are tried again a little later, and hold up nobody meanwhile. */
-  #giveBack (rows: readonly number[], out: Outbox): void {
+  #release (rows: readonly number[], out: Outbox): void {
     this.failed += rows.length
     this.#metrics.undelivered(rows.length)
     for (const row of rows) this.#busy.free(row, out)

@@ -13,11 +13,11 @@ const statusOf: Readonly<Record<number, PendingStatus>> = {
 }
 
 export function describeRow (row: number, { rows }: PendingStore): PendingMessage {
-  const { ownId, attempts } = rows.rare(row)
+  const { idempotencyKey, attempts } = rows.rare(row)
   return {
     errorCode: ErrorCode.NONE,
     offset: rows.id(row),
-    ownId: ownId === '' ? null : ownId,
+    ownId: idempotencyKey === '' ? null : idempotencyKey,
     state: statusOf[rows.state(row)]!,
     dueMs: rows.due(row),
     attempts,

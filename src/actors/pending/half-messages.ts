@@ -1,6 +1,6 @@
 /**
  * Asks producers for the decisions about half messages that are late, as leader. Any producer of the group may answer, and the first decision
- * stands; how it is written is the matter of {@link Questions}, which producers and operators ask for it.
+ * stands; how it is written is the matter of {@link Queries}, which producers and operators ask for it.
  *
  * ```
  *  prepared, due -> a producer of the group polls -> bodies read -> counted in the log, handed out     due again, one check later
@@ -20,7 +20,7 @@ import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import {
-  refusal,
+  rejection,
   type HalfPoll,
   type HalfPolled,
   type HalfPollEnd,
@@ -83,7 +83,7 @@ export class HalfMessages {
 
   /** @param store  undefined: nothing may be written yet; what is due will be told */
   poll (poll: HalfPoll, store: PendingStore | undefined, out: Outbox): void {
-    if (this.#polls >= pollsMax) return out.tell(poll.replyTo, refusal(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+    if (this.#polls >= pollsMax) return out.tell(poll.replyTo, rejection(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     this.#polls++
     const group = this.#group(poll.group)
     group.polls.push(poll)
@@ -96,7 +96,7 @@ export class HalfMessages {
     const index = group?.polls.findIndex(poll => poll.correlation === correlation && poll.replyTo === replyTo) ?? -1
     if (index === -1) return
     const [poll] = group!.polls.splice(index, 1)
-    this.#answer(poll!, [], noRecords, out)
+    this.#respond(poll!, [], noRecords, out)
     this.#leave(group!)
   }
 
@@ -109,18 +109,18 @@ export class HalfMessages {
     for (const row of rows) {
       // One with an entry under way has another time after that, or is told of again.
       if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
-      const { attempts, ownId } = table.rare(row)
+      const { attempts, idempotencyKey } = table.rare(row)
       if (attempts >= halfChecksMax) {
         this.forget(row)
         late.add(row)
         continue
       }
-      const group = this.#group(producerGroupOf(ownId))
+      const group = this.#group(producerGroupOf(idempotencyKey))
       group.due.add(row)
       this.#due.set(row, group)
       groups.add(group)
     }
-    if (late.size > 0) this.#doubt([...late], nowMs, store, out)
+    if (late.size > 0) this.#markInDoubt([...late], nowMs, store, out)
     for (const group of groups) this.#serve(group, store, out)
   }
 
@@ -150,10 +150,10 @@ export class HalfMessages {
       if (takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
     }
     // The poll may have been ended during the read, so it must not wait again.
-    if (messages.length === 0) return this.#answer(check.poll, [], noRecords, out)
+    if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
     // Before that is committed: if it is lost, the producers are asked once more.
-    this.#answer(check.poll, messages, messageBatch(bodies, wallMs), out)
+    this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
   }
 
   /** Its producers are not to be asked: it is decided, or in doubt. */
@@ -174,7 +174,7 @@ export class HalfMessages {
     this.#due.clear()
     this.#checks.clear()
     this.#polls = 0
-    for (const poll of polls) out.tell(poll.replyTo, refusal(poll, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    for (const poll of polls) out.tell(poll.replyTo, rejection(poll, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   }
 
   #group (name: string): Group {
@@ -217,7 +217,7 @@ export class HalfMessages {
   }
 
   /** All checks were in vain. */
-  #doubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
+  #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {
       this.#busy.add(row)
@@ -230,7 +230,7 @@ export class HalfMessages {
     this.#replica.append(this.#changes.frame(0, { type: ControlType.change, offsets: 1, timestampMs }), out)
   }
 
-  #answer (poll: HalfPoll, messages: readonly PendingMessage[], records: Uint8Array, out: Outbox): void {
+  #respond (poll: HalfPoll, messages: readonly PendingMessage[], records: Uint8Array, out: Outbox): void {
     this.#polls--
     out.tell<HalfPolled>(poll.replyTo, {
       kind: 'half-polled',

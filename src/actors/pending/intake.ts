@@ -28,7 +28,7 @@ import {
 import { RecordError } from '../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { DateDoubt } from '../timing-wheel/messages.ts'
+import type { ClockJump } from '../timing-wheel/messages.ts'
 
 export const unpackedBytesMax = 32 * 1024 * 1024
 /** Of each batch that is written. It may be written again together with others, and brokers send each other no more than 32 MiB in one piece. */
@@ -56,15 +56,15 @@ export interface Taken {
 }
 
 /** A batch whose rows the store has not taken in yet. */
-interface UnderWay {
+interface InFlight {
   readonly end: number
   readonly rows: number
-  readonly ownIds: readonly string[]
+  readonly idempotencyKeys: readonly string[]
 }
 
 const noLimits = { delayMsMax: Infinity }
 
-const refused = (errorCode: ErrorCode, problem: DelayProblem = DelayProblem.none, badRecord = -1): Taken => ({
+const rejection = (errorCode: ErrorCode, problem: DelayProblem = DelayProblem.none, badRecord = -1): Taken => ({
   errorCode,
   problem,
   badRecord,
@@ -77,9 +77,9 @@ export class Intake {
   readonly #state: PendingState
   readonly #entries = new EntryWriter()
   readonly #batch = new DelayedBatch(this.#entries)
-  #underWay: UnderWay[] = []
+  #inFlight: InFlight[] = []
   #rows = 0
-  readonly #ownIds = new Set<string>()
+  readonly #idempotencyKeys = new Set<string>()
 
   constructor (replica: PendingReplica, state: PendingState) {
     this.#replica = replica
@@ -87,8 +87,8 @@ export class Intake {
   }
 
   /** See {@link Schedule.doubt}. */
-  doubt (doubt: DateDoubt | undefined): void {
-    this.#batch.schedule.doubt = doubt
+  setClockJump (clockJump: ClockJump | undefined): void {
+    this.#batch.schedule.clockJump = clockJump
   }
 
   /**
@@ -111,8 +111,8 @@ export class Intake {
     try {
       return this.#take(records, prepares, limits, store, isReady, nowMs, out)
     } catch (error) {
-      if (error instanceof UnpackedSizeError) return refused(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
-      if (error instanceof RecordError || error instanceof CompressionError) return refused(ErrorCode.INVALID_RECORD)
+      if (error instanceof UnpackedSizeError) return rejection(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+      if (error instanceof RecordError || error instanceof CompressionError) return rejection(ErrorCode.INVALID_RECORD)
       throw error
     }
   }
@@ -135,32 +135,32 @@ export class Intake {
     const problem = prepares
       ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
       : batch.split(records, payload, nowMs, limits)
-    if (problem !== DelayProblem.none) return refused(delayErrorCode(problem), problem, batch.badRecord)
+    if (problem !== DelayProblem.none) return rejection(delayErrorCode(problem), problem, batch.badRecord)
     if (batch.delayed === 0) return undefined
     if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
-      return refused(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+      return rejection(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
     }
     this.#settle(store)
     if ((store?.rows.count ?? 0) + this.#rows + batch.delayed > limits.pendingRowsMax) {
-      return refused(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
+      return rejection(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
     }
-    if (batch.ownIds.length > 0) {
+    if (batch.idempotencyKeys.length > 0) {
       // The log of an earlier leader may tell in a moment whether they are free: the client asks again.
-      if (!isReady) return refused(ErrorCode.LEADER_NOT_AVAILABLE)
+      if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       const seen = new Set<string>()
-      const taken = batch.ownIds.findIndex(id =>
-        seen.size === seen.add(id).size || this.#ownIds.has(id) ||
-        (store !== undefined && store.rows.findOwn(id) !== -1)
+      const taken = batch.idempotencyKeys.findIndex(id =>
+        seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
+        (store !== undefined && store.rows.findByKey(id) !== -1)
       )
       // Who does the work of an aborted transaction again may come before the store has heard of the abort: the client asks again.
       if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
-        return refused(ErrorCode.LEADER_NOT_AVAILABLE)
+        return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       }
       if (taken >= 0) {
-        return refused(
+        return rejection(
           ErrorCode.DUPLICATE_RESOURCE,
           prepares ? DelayProblem.transactionTaken : DelayProblem.ownIdTaken,
-          batch.ownIdRecords[taken]
+          batch.idempotencyKeyRecords[taken]
         )
       }
     }
@@ -175,13 +175,13 @@ export class Intake {
 
   /** The lead is lost, or the log was cut: what was under way counts only if it is in the log. */
   stop (): void {
-    this.#underWay = []
+    this.#inFlight = []
     this.#rows = 0
-    this.#ownIds.clear()
+    this.#idempotencyKeys.clear()
   }
 
   #append (records: Uint8Array, timestampMs: number, out: Outbox): Taken {
-    const { delayed, ownIds, rest } = this.#batch
+    const { delayed, idempotencyKeys, rest } = this.#batch
     const { log } = this.#replica
     const putOffset = log.logEndOffset
     const type = ControlType.put
@@ -202,9 +202,9 @@ export class Intake {
       endOffset = this.#replica.append(rest, out)
       this.#state.remember(rest, putOffset + 1)
     }
-    this.#underWay.push({ end: endOffset, rows: delayed, ownIds })
+    this.#inFlight.push({ end: endOffset, rows: delayed, idempotencyKeys })
     this.#rows += delayed
-    for (const id of ownIds) this.#ownIds.add(id)
+    for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
     return {
       errorCode: ErrorCode.NONE,
       problem: DelayProblem.none,
@@ -218,11 +218,11 @@ export class Intake {
   #settle (store: PendingStore | undefined): void {
     if (store === undefined) return
     let count = 0
-    while (count < this.#underWay.length && this.#underWay[count]!.end <= store.end) {
-      const { rows, ownIds } = this.#underWay[count++]!
+    while (count < this.#inFlight.length && this.#inFlight[count]!.end <= store.end) {
+      const { rows, idempotencyKeys } = this.#inFlight[count++]!
       this.#rows -= rows
-      for (const id of ownIds) this.#ownIds.delete(id)
+      for (const id of idempotencyKeys) this.#idempotencyKeys.delete(id)
     }
-    this.#underWay.splice(0, count)
+    this.#inFlight.splice(0, count)
   }
 }

@@ -30,7 +30,7 @@ const readBytes = 1 << 20
 /** After a read that failed. */
 const retryMs = 1000
 /** How much of the log a start may have to fold. Simulations, whose logs are short, make it less. */
-export const foldLimits = {
+export const replayLimits = {
   /** Between two files of rows, or so many times as much as such a file has. */
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
@@ -60,9 +60,9 @@ export interface PendingRowsStep extends Message {
   readonly kind: 'pending-rows-step'
   readonly writer: RowsWriter
 }
-export type FoldMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
+export type ReplayMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
 
-export class LogFold {
+export class LogReplay {
   store: PendingStore
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
@@ -121,18 +121,18 @@ export class LogFold {
     const end = Math.min(highWatermark, log.durableEndOffset) as Offset
     if (
       this.#writer === undefined &&
-      this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)
+      this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
     ) this.#write(this.#writer = new RowsWriter(this.store), out)
     while (this.store.end < end && this.#plan === undefined && !this.#waits) {
-      if (this.#fresh.fold(this.store, end)) continue
+      if (this.#fresh.applyTo(this.store, end)) continue
       const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
       if (plan === undefined) return
       if (plan.memory === undefined) return this.#read(plan, out)
-      this.#fold(plan.memory, plan, plan.position)
+      this.#apply(plan.memory, plan, plan.position)
     }
   }
 
-  received (message: FoldMessage, out: Outbox): void {
+  received (message: ReplayMessage, out: Outbox): void {
     switch (message.kind) {
       case 'pending-read-again':
         this.#waits = false
@@ -181,7 +181,7 @@ export class LogFold {
 
   /** Leaves the next start little to fold. */
   async close (): Promise<void> {
-    if (this.#isLoading || this.#waits || this.#bytes < foldLimits.unsavedBytesMax) return
+    if (this.#isLoading || this.#waits || this.#bytes < replayLimits.unsavedBytesMax) return
     const writer = new RowsWriter(this.store)
     while (!writer.step());
     await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
@@ -211,14 +211,14 @@ export class LogFold {
 
   #taken ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
     this.#plan = undefined
-    if (batches !== undefined && areSound(batches)) return this.#fold(batches, plan, position)
+    if (batches !== undefined && areSound(batches)) return this.#apply(batches, plan, position)
     this.#replica.cannotRead(plan.offset, out)
     this.#waits = true
     out.timer<PendingReadAgain>(retryMs, { kind: 'pending-read-again' })
   }
 
-  #fold (batches: Uint8Array, { segmentBase }: ReadPlan, position: number): void {
-    this.store.fold(batches, segmentBase, position)
+  #apply (batches: Uint8Array, { segmentBase }: ReadPlan, position: number): void {
+    this.store.apply(batches, segmentBase, position)
     this.#bytes += batches.length
   }
 

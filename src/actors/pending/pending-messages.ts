@@ -15,20 +15,20 @@ import { RowState } from '../../pending/rows.ts'
 import { PendingStore } from '../../pending/store.ts'
 import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import {
-  refusal,
+  rejection,
   type HalfPoll,
   type HalfPollEnd,
   type PendingRequest,
   type PendingTotals
 } from '../partition/messages.ts'
-import type { DateDoubt, WheelDue } from '../timing-wheel/messages.ts'
+import type { ClockJump, WheelDue } from '../timing-wheel/messages.ts'
 import { Alarms } from './alarms.ts'
 import { Deliveries, type DeliveriesOptions, type PendingBodiesRead, type PendingDeliver } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { Pending, type PendingOptions } from './pending.ts'
-import { Questions } from './questions.ts'
-import type { PendingRoomRead } from './room.ts'
+import { Queries } from './questions.ts'
+import type { PendingSpaceRead } from './room.ts'
 import type { PendingRetry } from './row-bodies.ts'
 
 /** Something is left that could not be done before: the wheel did not listen, or there were too many questions for one turn. */
@@ -41,7 +41,7 @@ export type PendingEvent =
   PendingDeliver |
   PendingAgain |
   HalfBodiesRead |
-  PendingRoomRead |
+  PendingSpaceRead |
   WheelDue
 
 /** A wheel that crashed is back by then. */
@@ -64,7 +64,7 @@ export type PendingMessagesOptions = PendingOptions & DeliveriesOptions & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   /** Whether the wheel doubts the clock at the monotonic moment `now`. By default it never does. */
-  readonly dateDoubt?: (now: number) => DateDoubt | undefined
+  readonly clockJump?: (now: number) => ClockJump | undefined
   readonly limits: () => HalfLimits & IntakeLimits
 }
 
@@ -72,7 +72,7 @@ export class PendingMessages extends Pending {
   readonly #settings: PendingMessagesOptions
   readonly #intake: Intake
   readonly #deliveries: Deliveries
-  readonly #questions: Questions
+  readonly #queries: Queries
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   /** There were too many questions for one turn. */
@@ -84,10 +84,10 @@ export class PendingMessages extends Pending {
     super(options)
     this.#settings = options
     this.#intake = new Intake(options.replica, options.state)
-    this.#deliveries = new Deliveries(options, this.busy, this.room)
+    this.#deliveries = new Deliveries(options, this.busy, this.space)
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
-    this.#questions = new Questions(options.replica, this.busy, options.limits, row => {
+    this.#queries = new Queries(options.replica, this.busy, options.limits, row => {
       // It may be due for a check only later.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
@@ -112,14 +112,14 @@ export class PendingMessages extends Pending {
     return this.#deliveries.isBusy || super.isDelivering
   }
   get isIdle (): boolean {
-    return this.#questions.count === 0
+    return this.#queries.count === 0
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
-    const { state, limits, dateDoubt } = this.#settings
+    const { state, limits, clockJump } = this.#settings
     const { logEndOffset } = this.replica.log
-    const isReady = this.isReady || (this.fold === undefined && this.replica.established)
-    this.#intake.doubt(dateDoubt?.(now))
+    const isReady = this.isReady || (this.replay === undefined && this.replica.established)
+    this.#intake.setClockJump(clockJump?.(now))
     const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
     return taken
@@ -130,7 +130,7 @@ export class PendingMessages extends Pending {
     const { store } = this
     this.out = out
     switch (message.kind) {
-      case 'pending-ask':
+      case 'pending-command':
       case 'pending-list':
       case 'half-list':
       case 'half-poll':
@@ -140,7 +140,7 @@ export class PendingMessages extends Pending {
         this.#halves.endPoll(message, out)
         return true
       case 'undeliverable':
-        return this.#unanswered(message, out)
+        return this.#onUndeliverable(message, out)
       case 'wheel-due':
         if (this.isReady) this.#due(message, out)
         break
@@ -160,29 +160,29 @@ export class PendingMessages extends Pending {
         this.#pauses = false
         if (this.isReady && !this.#alarms.isWatching) this.#alarms.begin(out)
         break
-      case 'pending-room-read':
-        this.room.received(message, store!, now, out)
-        if (this.room.isShortForDeliveries) this.#deliveries.refuseCommits(out)
+      case 'pending-space-read':
+        this.space.received(message, store!, now, out)
+        if (this.space.isShortForDeliveries) this.#deliveries.rejectCommits(out)
         break
       default:
         return super.receive(message satisfies never, out, now)
     }
-    this.goOn(out, now)
+    this.resume(out, now)
     return true
   }
 
   endTurn (out: Outbox, now: number): void {
-    if (!this.#mayAnswer) return
+    if (!this.#mayRespond) return
     this.out = out
-    this.#questions.answer(this.store ?? noStore, () => this.#totals(), this.dateMs(now), out)
+    this.#queries.respond(this.store ?? noStore, () => this.#totals(), this.dateMs(now), out)
     this.#deliver(out, now)
-    if (!this.#mayAnswer) return
+    if (!this.#mayRespond) return
     this.#pauses = true
     out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
   }
 
   override shrink (out: Outbox): void {
-    if (this.fold === undefined) return
+    if (this.replay === undefined) return
     this.#intake.shrink()
     this.#deliveries.shrink()
     super.shrink(out)
@@ -225,7 +225,7 @@ export class PendingMessages extends Pending {
 
   protected progress (out: Outbox, now: number): void {
     this.#deliver(out, now)
-    if (this.#mayAnswer) out.turnEnd()
+    if (this.#mayRespond) out.turnEnd()
     if (this.isReady) this.#alarms.flush(out)
   }
 
@@ -243,19 +243,19 @@ export class PendingMessages extends Pending {
     super.stop(out)
     this.#intake.stop()
     this.#deliveries.stop()
-    this.#questions.stop(out)
+    this.#queries.stop(out)
     this.#halves.stop(out)
   }
 
   #ask (request: PendingRequest | HalfPoll, out: Outbox): void {
-    if (this.replica.role !== 'leader') out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    if (this.replica.role !== 'leader') out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     else if (request.kind === 'half-poll') this.#halves.poll(request, this.isReady ? this.store : undefined, out)
-    else this.#questions.ask(request, out)
+    else this.#queries.add(request, out)
   }
 
   /** A question has ended without an answer. @returns whether it was the one that watches the wheel */
-  #unanswered ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
-    if (!this.#alarms.unanswered(correlation)) return false
+  #onUndeliverable ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
+    if (!this.#alarms.onUndeliverable(correlation)) return false
     if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
     else if (this.isReady) this.#alarms.watch(out)
     return true
@@ -282,20 +282,20 @@ export class PendingMessages extends Pending {
 
   #deliver (out: Outbox, now: number): void {
     if (!this.isReady) return
-    const { store, appendedBytes } = this.fold!
-    const isWriting = this.carry.isRunning || (this.#deliveries.isBusy && !this.room.isShortForDeliveries)
-    this.carry.window.advance()
+    const { store, appendedBytes } = this.replay!
+    const isWriting = this.relocation.isRunning || (this.#deliveries.isBusy && !this.space.isShortForDeliveries)
+    this.relocation.window.advance()
     this.#deliveries.window.advance()
     // A commit is refused only by a new measurement.
-    if (this.#deliveries.hasCommits && this.room.isShortForDeliveries) this.room.measure(store, now, out)
-    this.room.watch(store, appendedBytes, isWriting, now, out)
+    if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
+    this.space.watch(store, appendedBytes, isWriting, now, out)
     this.#deliveries.advance(store, out)
   }
 
-  get #mayAnswer (): boolean {
+  get #mayRespond (): boolean {
     // While it hands over it may lead no more, and is told so later.
-    return !this.#pauses && this.replica.role === 'leader' && (this.isReady || this.fold === undefined) &&
-      this.#questions.isDue(this.store ?? noStore)
+    return !this.#pauses && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
+      this.#queries.isDue(this.store ?? noStore)
   }
 
   /** The wheel says at once that they are due, unless they got another time, or the clock was put back. */

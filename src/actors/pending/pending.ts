@@ -16,14 +16,14 @@ import type { RowMover } from '../../pending/rows.ts'
 import type { PendingStore, RowsWatcher } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { BusyRows } from './busy-rows.ts'
-import { Carry, type CarryMessage, type CarryOptions } from './carry.ts'
+import { Relocation, type RelocationMessage, type RelocationOptions } from './carry.ts'
 import type { Taken } from './intake.ts'
 import { KeptFiles } from './kept-files.ts'
-import { type FoldMessage, LogFold } from './log-fold.ts'
+import { type ReplayMessage, LogReplay } from './log-fold.ts'
 import type { PendingReplica } from './ports.ts'
-import { Room, type RoomMessage } from './room.ts'
+import { DiskSpace, type DiskSpaceMessage } from './room.ts'
 
-export interface PendingOptions extends CarryOptions {
+export interface PendingOptions extends RelocationOptions {
   /** Knows on every replica where the first row was put into the log. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
   /** The date at the monotonic moment `now`, in milliseconds. */
@@ -34,11 +34,11 @@ export abstract class Pending implements RowsWatcher {
   readonly #options: PendingOptions
   protected readonly replica: PendingReplica
   protected readonly busy = new BusyRows()
-  protected readonly room: Room
-  protected readonly carry: Carry
+  protected readonly space: DiskSpace
+  protected readonly relocation: Relocation
   readonly #keptFiles: KeptFiles
   /** Undefined: nothing was ever put into this log. */
-  protected fold: LogFold | undefined
+  protected replay: LogReplay | undefined
   /** The term in which this replica leads; 0: it does not, or was deposed. */
   protected term = 0
   /** Where the log ended when that began. */
@@ -55,8 +55,8 @@ export abstract class Pending implements RowsWatcher {
   constructor (options: PendingOptions) {
     const { replica, share, reads, state } = this.#options = options
     this.replica = replica
-    this.room = new Room(replica, share)
-    this.carry = new Carry(options, this.busy, this.room)
+    this.space = new DiskSpace(replica, share)
+    this.relocation = new Relocation(options, this.busy, this.space)
     this.#keptFiles = new KeptFiles(replica.log, reads, state)
   }
 
@@ -80,7 +80,7 @@ export abstract class Pending implements RowsWatcher {
   // ---- what they share
 
   get store (): PendingStore | undefined {
-    return this.fold?.store
+    return this.replay?.store
   }
 
   /** Of messages that are pending, behind the log's start. */
@@ -91,7 +91,7 @@ export abstract class Pending implements RowsWatcher {
 
   /** Rows have entries in flight, or are about to. */
   get isDelivering (): boolean {
-    return this.carry.isRunning || this.busy.count > 0
+    return this.relocation.isRunning || this.busy.count > 0
   }
   /** See {@link KeptFiles.needsSync}. */
   get needsSync (): boolean {
@@ -99,17 +99,17 @@ export abstract class Pending implements RowsWatcher {
   }
   /** Retention must not wait for its next check: the disk is nearly full. */
   get needsPromptRetention (): boolean {
-    return this.room.isShort
+    return this.space.isShort
   }
   /** {@link releaseFiles} has something to do. */
-  get needsUpkeep (): boolean {
+  get needsMaintenance (): boolean {
     const { store } = this
-    return store !== undefined && (this.#keptFiles.isOutdated(store) || this.room.isShort || this.#isCompacting)
+    return store !== undefined && (this.#keptFiles.isOutdated(store) || this.space.isShort || this.#isCompacting)
   }
 
   /** The disk has too little room for more messages: what is pending needs it. */
-  get isShortOfRoom (): boolean {
-    return this.room.isShort
+  get isShortOfSpace (): boolean {
+    return this.space.isShort
   }
   /** What became due meanwhile would be late by as long as a move takes. */
   get mustStay (): boolean {
@@ -118,28 +118,28 @@ export abstract class Pending implements RowsWatcher {
 
   /** Handles a request or an event. Returns false if the message is for another component. */
   receive (message: Message, out: Outbox, now: number): boolean {
-    const event = message as FoldMessage | CarryMessage | RoomMessage
+    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage
     this.out = out
     switch (event.kind) {
-      case 'pending-carry-read':
-      case 'pending-carry-step':
-        if (this.isReady) this.carry.received(event, this.store!, this.dateMs(now), out)
+      case 'pending-relocation-read':
+      case 'pending-relocation-step':
+        if (this.isReady) this.relocation.received(event, this.store!, this.dateMs(now), out)
         break
-      case 'pending-room-look':
-      case 'pending-room-read':
-        this.room.received(event, this.store!, now, out)
+      case 'pending-space-check':
+      case 'pending-space-read':
+        this.space.received(event, this.store!, now, out)
         break
       case 'pending-log-read':
       case 'pending-read-again':
       case 'pending-rows-read':
       case 'pending-rows-step':
-        this.fold?.received(event, out)
+        this.replay?.received(event, out)
         break
       default:
         event satisfies never
         return false
     }
-    this.goOn(out, now)
+    this.resume(out, now)
     return true
   }
 
@@ -147,10 +147,10 @@ export abstract class Pending implements RowsWatcher {
   advance (out: Outbox, now: number): void {
     const { replayFrom } = this
     this.out = out
-    if (this.fold === undefined && replayFrom !== undefined) {
+    if (this.replay === undefined && replayFrom !== undefined) {
       const { reads, holdsJobs = false } = this.#options
-      this.fold = new LogFold(this.replica, reads, replayFrom, holdsJobs, out)
-      this.fold.store.watcher = this
+      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out)
+      this.replay.store.watcher = this
     }
     if (this.#isCut) this.stop(out)
     const { role, term, log } = this.replica
@@ -158,7 +158,7 @@ export abstract class Pending implements RowsWatcher {
       this.term = term
       this.#ledFrom = log.logEndOffset
     }
-    this.goOn(out, now)
+    this.resume(out, now)
   }
 
   /** Lets go of files that no pending message needs, and empties those that few do. Call it now and then. */
@@ -167,19 +167,19 @@ export abstract class Pending implements RowsWatcher {
     if (store === undefined) return
     this.#keptFiles.release(store)
     if (this.#isCompacting) this.compact(out)
-    if (this.isReady) this.carry.look(store, out)
+    if (this.isReady) this.relocation.check(store, out)
   }
 
   /** Gives back the memory of an earlier burst. Call it now and then. */
   shrink (out: Outbox): void {
-    if (this.fold === undefined) return
-    this.carry.shrink()
+    if (this.replay === undefined) return
+    this.relocation.shrink()
     this.compact(out)
   }
 
   /** Call it now and then while the partition is written to. */
-  lookForRoom (out: Outbox, now: number): void {
-    if (this.store !== undefined) this.room.look(this.store, now, out)
+  checkSpace (out: Outbox, now: number): void {
+    if (this.store !== undefined) this.space.check(this.store, now, out)
   }
 
   /** This replica leads no more, or in another term: who waits is told before anything else is said. */
@@ -191,15 +191,15 @@ export abstract class Pending implements RowsWatcher {
   /** The log was cut, or begins anew. */
   truncated (end: Offset): void {
     const { state } = this.#options
-    if (this.fold?.truncated(end, state.pendingFrom ?? end) !== true) return
+    if (this.replay?.truncated(end, state.pendingFrom ?? end) !== true) return
     this.#isCut = true
     state.bodiesFrom = 0
   }
 
   async close (): Promise<void> {
     // Its share of the thread's memory goes back.
-    this.carry.stop()
-    await this.fold?.close()
+    this.relocation.stop()
+    await this.replay?.close()
   }
 
   /** The offset at which the replay begins; undefined while there is nothing to replay. */
@@ -207,10 +207,10 @@ export abstract class Pending implements RowsWatcher {
     return this.#options.state.pendingFrom
   }
 
-  protected goOn (out: Outbox, now: number): void {
-    this.fold?.advance(out)
+  protected resume (out: Outbox, now: number): void {
+    this.replay?.advance(out)
     const isEstablished = this.term !== 0 && this.replica.established
-    if (!this.isReady && isEstablished && this.fold?.hasReached(this.#ledFrom) === true) {
+    if (!this.isReady && isEstablished && this.replay?.hasReached(this.#ledFrom) === true) {
       this.isReady = true
       this.begin(out)
     }
@@ -221,13 +221,13 @@ export abstract class Pending implements RowsWatcher {
   protected stop (_out: Outbox): void {
     this.isReady = this.#isCut = false
     this.#keptFiles.stop()
-    this.carry.stop()
+    this.relocation.stop()
     this.busy.clear()
   }
 
   /** Gives some rows that are not busy lower numbers, if the table is nearly empty. Returns whether any has moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
-    this.#isCompacting = this.fold!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
+    this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
     return this.#isCompacting
   }
 

@@ -3,17 +3,17 @@
  * committed when the question came, and other replicas have confirmed since that this one leads.
  *
  * ```
- *  pending-ask, pending-list -> waits for both -> query, list     answered
+ *  pending-command, pending-list -> waits for both -> query, list     answered
  *                                              -> cancel, change  an entry for each row, one batch for all of a turn -> folded: answered
  *                                              -> commit          delivered at once -> folded: answered
  * ```
  */
 import {
-  refusal,
+  rejection,
   type HalfList,
   type HalfListed,
-  type PendingAnswered,
-  type PendingAsk,
+  type PendingReply,
+  type PendingCommand,
   type PendingList,
   type PendingListed,
   type PendingMessage,
@@ -34,19 +34,19 @@ import type { BusyRows } from './busy-rows.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeRow } from './describe-row.ts'
 
-const questionsMax = 1000
+const queriesMax = 1000
 export const listedMax = 1000
 /** Rows that are looked at in a turn, and those of one request more. */
 const rowsPerTurnMax = 16_384
 
 /** A request whose messages are not all answered for. */
 interface Open {
-  readonly request: PendingAsk
+  readonly request: PendingCommand
   readonly messages: PendingMessage[]
   left: number
 }
 
-export class Questions {
+export class Queries {
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
@@ -67,7 +67,7 @@ export class Questions {
   ) {
     this.#limits = limits
     this.#replica = replica
-    this.#waiting = new ReadIndexQueue(replica, questionsMax)
+    this.#waiting = new ReadIndexQueue(replica, queriesMax)
     this.#busy = busy
     this.#deliver = deliver
   }
@@ -77,11 +77,13 @@ export class Questions {
   }
 
   /** Takes in a request that came to the leader. */
-  ask (request: PendingRequest, out: Outbox): void {
+  add (request: PendingRequest, out: Outbox): void {
     // What an earlier leader has committed is not known yet.
-    if (!this.#replica.established) return out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    if (!this.#replica.established) {
+      return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    }
     if (this.#waiting.isFull(this.#open.size)) {
-      return out.tell(request.replyTo, refusal(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+      return out.tell(request.replyTo, rejection(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     }
     this.#waiting.add(request, out)
     out.turnEnd()
@@ -96,11 +98,11 @@ export class Questions {
    * Answers what can be answered now. Call it once a turn: what is written becomes one batch. A list looks at all rows, so others may have to
    * wait for the next turn.
    */
-  answer (store: PendingStore, totals: () => PendingTotals, nowMs: number, out: Outbox): void {
+  respond (store: PendingStore, totals: () => PendingTotals, nowMs: number, out: Outbox): void {
     this.#nowMs = nowMs
     for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
-      left -= request.kind === 'pending-ask' ? request.messages.length : store.rows.end
+      left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
       else this.#begin(request, store, out)
@@ -117,14 +119,14 @@ export class Questions {
     this.#open.clear()
     this.#ends.clear()
     this.#changes.clear()
-    for (const request of requests) out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    for (const request of requests) out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   }
 
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {
     this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
   }
 
-  #begin (request: PendingAsk, store: PendingStore, out: Outbox): void {
+  #begin (request: PendingCommand, store: PendingStore, out: Outbox): void {
     const open: Open = { request, messages: [], left: request.messages.length }
     this.#open.add(open)
     for (const index of request.messages.keys()) this.#one(open, index, store, out)
@@ -135,30 +137,35 @@ export class Questions {
     const { action, messages } = open.request
     const { offset, ownId, dueMs } = messages[index]!
     const { rows } = store
-    const row = ownId === null ? rows.find(offset) : rows.findOwn(ownId)
+    const row = ownId === null ? rows.find(offset) : rows.findByKey(ownId)
     if (row === -1 || rows.state(row) === RowState.open) {
-      return this.#answerOne(open, index, describeGone(offset, ownId, store), out)
+      return this.#respondOne(open, index, describeGone(offset, ownId, store), out)
     }
-    if (action === 'query') return this.#answerOne(open, index, describeRow(row, store), out)
+    if (action === 'query') return this.#respondOne(open, index, describeRow(row, store), out)
     // Its entry is under way: what became of it says what can still be done.
     if (this.#busy.has(row)) {
       const id = rows.id(row)
       return this.#busy.wait(row, (outcome, out) => {
         if (!this.#open.has(open)) return
         if (outcome === undefined) this.#one(open, index, store, out)
-        else this.#answerOne(open, index, describeGone(id, ownId, store), out)
+        else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
     }
     // A delayed message is cancelled or gets another time, a half message is decided: others are told what it is.
     const isHalf = rows.state(row) !== RowState.waiting
     if (isHalf !== (action === 'commit' || action === 'roll-back')) {
-      return this.#answerOne(open, index, describeRow(row, store), out)
+      return this.#respondOne(open, index, describeRow(row, store), out)
     }
     if (action === 'reschedule' && (dueMs ?? 0) > this.#nowMs + this.#limits().delayMsMax) {
-      return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
+      return this.#respondOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
     }
     if (!this.#replica.canAppend) {
-      return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, out)
+      return this.#respondOne(
+        open,
+        index,
+        { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
+        out
+      )
     }
     const id = rows.id(row)
     this.#busy.add(row)
@@ -169,14 +176,14 @@ export class Questions {
     else this.#changes.change(id, Changed.due, { due: Math.max(dueMs ?? 0, this.#nowMs) })
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return
-      if (outcome !== undefined) return this.#answerOne(open, index, describeGone(id, ownId, store), out)
+      if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
       // What is to be delivered and is still there could not be read, or the log had no room for it.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
-      this.#answerOne(open, index, { ...describeRow(row, store), errorCode }, out)
+      this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
     })
   }
 
-  #answerOne (open: Open, index: number, message: PendingMessage, out: Outbox): void {
+  #respondOne (open: Open, index: number, message: PendingMessage, out: Outbox): void {
     open.messages[index] = message
     if (--open.left === 0) this.#settle(open, out)
   }
@@ -184,8 +191,8 @@ export class Questions {
   #settle (open: Open, out: Outbox): void {
     this.#open.delete(open)
     const { replyTo, correlation } = open.request
-    out.tell<PendingAnswered>(replyTo, {
-      kind: 'pending-answered',
+    out.tell<PendingReply>(replyTo, {
+      kind: 'pending-reply',
       correlation,
       errorCode: ErrorCode.NONE,
       messages: open.messages

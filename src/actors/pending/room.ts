@@ -1,6 +1,6 @@
 /**
  * Keeps room on a disk that holds pending messages. The files of what is nearly all dead go only after a few messages were written again
- * ({@link Carry}), so a disk that is full to the last byte could never be emptied.
+ * ({@link Relocation}), so a disk that is full to the last byte could never be emptied.
  *
  * ```
  *  free   |  all is taken  |  no new messages  |  no deliveries either; what ends or carries messages goes on  |
@@ -16,11 +16,11 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
 /** Simulations, whose disks are small, make it less. */
-export const roomLimits = { floorBytesMin: 64 << 20 }
+export const spaceLimits = { floorBytesMin: 64 << 20 }
 /** Between two looks, while there is too little room, or the partition is written to. */
-const lookMs = 1000
-/** Between two looks at least: a burst fills much of a disk within {@link lookMs}. */
-const lookMsMin = 5
+const checkIntervalMs = 1000
+/** Between two looks at least: a burst fills much of a disk within {@link checkIntervalMs}. */
+const checkIntervalMsMin = 5
 /** An older measurement allows no delivery or carry. */
 const validMs = 2000
 /** A thread uses one part in so many of the measured space before it measures again: other threads write too. */
@@ -28,18 +28,18 @@ const parts = 16
 /** By then the readers of all threads have closed the files that a carry has emptied, and their space is back. */
 const returnMs = 45_000
 
-export interface PendingRoomRead extends Message {
-  readonly kind: 'pending-room-read'
+export interface PendingSpaceRead extends Message {
+  readonly kind: 'pending-space-read'
   readonly freeBytes: number
   /** Bytes of the thread's deliveries and carries that were on the disk when it was asked. */
   readonly writtenBytes: number
 }
-export interface PendingRoomLook extends Message {
-  readonly kind: 'pending-room-look'
+export interface PendingSpaceCheck extends Message {
+  readonly kind: 'pending-space-check'
 }
-export type RoomMessage = PendingRoomRead | PendingRoomLook
+export type DiskSpaceMessage = PendingSpaceRead | PendingSpaceCheck
 
-export class Room {
+export class DiskSpace {
   readonly #replica: PendingReplica
   readonly #share: TurnShare
   #floor = 0
@@ -47,9 +47,9 @@ export class Room {
   #reserve = 0
   #free = Infinity
   #writtenBytes = 0
-  #isLooking = false
+  #isMeasuring = false
   #hasTimer = false
-  #lookedAt = -Infinity
+  #checkedAt = -Infinity
   #measuredAt = -Infinity
   #isValid = false
   /** The last round of carrying: when it began, and the free space that shows that its files are gone. */
@@ -76,68 +76,68 @@ export class Room {
     return this.#free < this.#floor / 8
   }
   /** What carried messages may take. The rest is for the entries that end messages. */
-  get carryBytes (): number {
-    return this.#free - roomLimits.floorBytesMin / 16
+  get relocationBytes (): number {
+    return this.#free - spaceLimits.floorBytesMin / 16
   }
 
   /** What a round of carrying may take: not the reserve, until the space that the last one took is back. */
   get roundBytes (): number {
     const isBack = this.#free >= this.#round.freeBytes || this.#measuredAt - this.#round.at >= returnMs
-    return isBack ? this.carryBytes : this.#free - this.#reserve
+    return isBack ? this.relocationBytes : this.#free - this.#reserve
   }
 
   /** False also while the disk has to be measured again, which {@link watch} sees to. */
   get allowsDelivery (): boolean {
     return this.#allows(this.#free - this.#reserve)
   }
-  get allowsCarry (): boolean {
-    return this.#allows(this.carryBytes)
+  get allowsRelocation (): boolean {
+    return this.#allows(this.relocationBytes)
   }
 
   /** A round of carrying is about to write so many bytes. */
   roundBegun (bytes: number): void {
-    const slack = Math.max(bytes / 2, roomLimits.floorBytesMin / 256)
+    const slack = Math.max(bytes / 2, spaceLimits.floorBytesMin / 256)
     this.#round = { at: this.#measuredAt, freeBytes: Math.min(this.#free, this.#reserve) - slack }
   }
 
   /** Asks the disk, if it was not asked a moment ago. */
-  look (store: PendingStore, now: number, out: Outbox): void {
-    if (now - this.#lookedAt >= lookMs) this.measure(store, now, out)
+  check (store: PendingStore, now: number, out: Outbox): void {
+    if (now - this.#checkedAt >= checkIntervalMs) this.measure(store, now, out)
   }
 
   /**
-   * Asks the disk sooner than {@link look} where the last measurement does not suffice. Call it before each write.
+   * Asks the disk sooner than {@link check} where the last measurement does not suffice. Call it before each write.
    * @param appendedBytes  all that was appended to the log so far
    * @param isWriting      deliveries or a carry are waiting to write
    */
   watch (store: PendingStore, appendedBytes: number, isWriting: boolean, now: number, out: Outbox): void {
     this.#isValid = now - this.#measuredAt <= validMs
-    const hasGrown = (appendedBytes - this.#appendedBytes) * parts > roomLimits.floorBytesMin
-    const isUsedUp = isWriting && !(this.isShortForDeliveries ? this.allowsCarry : this.allowsDelivery)
-    if ((!hasGrown && !isUsedUp) || now - this.#lookedAt < lookMsMin) return
+    const hasGrown = (appendedBytes - this.#appendedBytes) * parts > spaceLimits.floorBytesMin
+    const isUsedUp = isWriting && !(this.isShortForDeliveries ? this.allowsRelocation : this.allowsDelivery)
+    if ((!hasGrown && !isUsedUp) || now - this.#checkedAt < checkIntervalMsMin) return
     this.#appendedBytes = appendedBytes
     this.measure(store, now, out)
   }
 
-  received (message: RoomMessage, store: PendingStore, now: number, out: Outbox): void {
-    if (message.kind === 'pending-room-look') {
+  received (message: DiskSpaceMessage, store: PendingStore, now: number, out: Outbox): void {
+    if (message.kind === 'pending-space-check') {
       this.#hasTimer = false
       return this.measure(store, now, out)
     }
-    this.#isLooking = false
+    this.#isMeasuring = false
     this.#free = message.freeBytes
     this.#writtenBytes = message.writtenBytes
     this.#measuredAt = now
     // Nobody writes while there is too little room: nothing else would ask again.
     if (!this.isShort || this.#hasTimer) return
     this.#hasTimer = true
-    out.timer<PendingRoomLook>(lookMs, { kind: 'pending-room-look' })
+    out.timer<PendingSpaceCheck>(checkIntervalMs, { kind: 'pending-space-check' })
   }
 
   /** Asks the disk now, unless an answer is outstanding. */
   measure ({ rows }: PendingStore, now: number, out: Outbox): void {
-    if (this.#isLooking) return
-    this.#lookedAt = now
+    if (this.#isMeasuring) return
+    this.#checkedAt = now
     if (rows.count === 0) {
       this.#floor = this.#reserve = 0
       this.#free = Infinity
@@ -147,14 +147,14 @@ export class Room {
     const { log } = this.#replica
     let largest = 0
     for (const { base, size } of log.segments) if (size > largest && rows.usageOf(base) !== undefined) largest = size
-    this.#floor = Math.max(roomLimits.floorBytesMin, 2 * largest)
+    this.#floor = Math.max(spaceLimits.floorBytesMin, 2 * largest)
     this.#reserve = Math.max(this.#floor / 2, 1.25 * largest)
-    this.#isLooking = true
+    this.#isMeasuring = true
     const writtenBytes = this.#share.takenBytes - this.#share.inFlightBytes
     out.effect({
       run: post => {
         const done = (freeBytes: number): void => {
-          post<PendingRoomRead>({ kind: 'pending-room-read', freeBytes, writtenBytes })
+          post<PendingSpaceRead>({ kind: 'pending-space-read', freeBytes, writtenBytes })
         }
         // A disk that does not say takes what it takes.
         log.freeBytes().then(done, () => done(Infinity))

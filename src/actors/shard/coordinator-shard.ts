@@ -23,7 +23,7 @@ import {
   type Undeliverable,
   undeliverable
 } from '../../runtime/actor.ts'
-import { isAnswered, type PartitionConfigured, type PartitionRequest, refusal } from '../partition/messages.ts'
+import { expectsReply, type PartitionConfigured, type PartitionRequest, rejection } from '../partition/messages.ts'
 
 /** Decides while its replica leads. A new one is made for each time: nothing that an earlier one took for true gets into it. */
 export interface Coordinating {
@@ -33,7 +33,7 @@ export interface Coordinating {
   deposed(out: Outbox): void
   receive(message: Message, out: Outbox, now: number): void
   /** @returns whether it was the answer to one of its own questions */
-  answered?(reply: Reply, out: Outbox, now: number): boolean
+  onReply?(reply: Reply, out: Outbox, now: number): boolean
   /** It has asked for the end of this turn, see {@link Outbox.turnEnd}. It may also come unasked. */
   turnEnd?(out: Outbox): void
   /** Something may have been committed. */
@@ -43,7 +43,7 @@ export interface Coordinating {
 }
 
 /** What the replica itself may be answered. */
-const replicaAnswers: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
+const replicaReplies: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
   'vote-read',
   'vote-saved',
   'undeliverable'
@@ -54,7 +54,7 @@ export interface CoordinatorShardMetrics {
   /** This replica began to lead, or ended. */
   leading(leads: boolean): void
   /** The log takes nothing until {@link accepting}. */
-  refusing(reason: string, error: unknown): void
+  rejecting(reason: string, error: unknown): void
   accepting(): void
 }
 
@@ -86,7 +86,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   readonly #host: StateMachineHost<Entry, Machine>
   readonly #placed: PlacedReplica
   #coordinator: Coordinator | undefined
-  #refuses = false
+  #isRejecting = false
   /** Where the log's entries end, and since when by the monotonic clock. */
   #entriesEnd: number
   #entriesEndSinceMs: number
@@ -125,11 +125,11 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
       this.advanced(out, now)
     } else if (
       isReply(message) &&
-      (this.#coordinator?.answered?.(message, out, now) === true || !replicaAnswers.has(message.kind))
+      (this.#coordinator?.onReply?.(message, out, now) === true || !replicaReplies.has(message.kind))
     ) {
       // Or it was for an earlier coordinator, and says nothing any more.
       this.advanced(out, now)
-    } else if ('replyTo' in message) this.#answerPartition(message as PartitionRequest, out)
+    } else if ('replyTo' in message) this.#respondAsPartition(message as PartitionRequest, out)
     else if (message.kind === 'partition-configured') {
       this.#options.replica.log.configure(this.#options.configOf((message as PartitionConfigured).config))
     } else {
@@ -146,11 +146,11 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   idle (): boolean {
-    return this.#placed.heldCount === 0 && this.#options.replica.log.pendingBytes === 0
+    return this.#placed.heldCount === 0 && this.#options.replica.log.unflushedBytes === 0
   }
 
   async close (): Promise<void> {
-    if (this.#refuses) this.#options.metrics.accepting()
+    if (this.#isRejecting) this.#options.metrics.accepting()
     this.#placed.close()
     await this.#host.close()
   }
@@ -168,10 +168,10 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   /** A follower that gives up what its new leader does not have refuses nothing that it would take otherwise. */
   #watchLog (): void {
     const { metrics, replica: { log } } = this.#options
-    const refuses = log.refusal !== undefined && (this.#refuses || log.refusal !== 'truncating')
-    if (refuses === this.#refuses) return
-    this.#refuses = refuses
-    if (refuses) metrics.refusing(String(log.refusal), log.failure)
+    const isRejecting = log.rejection !== undefined && (this.#isRejecting || log.rejection !== 'truncating')
+    if (isRejecting === this.#isRejecting) return
+    this.#isRejecting = isRejecting
+    if (isRejecting) metrics.rejecting(String(log.rejection), log.failure)
     else metrics.accepting()
   }
 
@@ -200,12 +200,12 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   /** There are no records that clients could read or write; how large it is may be asked of every partition. */
-  #answerPartition (request: PartitionRequest, out: Outbox): void {
-    if (!isAnswered(request)) return
+  #respondAsPartition (request: PartitionRequest, out: Outbox): void {
+    if (!expectsReply(request)) return
     const { log, highWatermark } = this.#options.replica
     const size = { errorCode: ErrorCode.NONE, bytes: log.bytes, lag: Math.max(0, highWatermark - log.logEndOffset) }
     out.tell(request.replyTo, {
-      ...refusal(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+      ...rejection(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
       ...request.kind === 'describe-log' ? size : {}
     })
   }

@@ -3,14 +3,14 @@
  * and a message that was delivered too early cannot be taken back. Until then the date goes on from where it was.
  * A clock that steps back is believed at once, and so is one that returns from such a step.
  */
-import type { DateDoubt } from './messages.ts'
+import type { ClockJump } from './messages.ts'
 
 const jumpMsMax = 60_000
-const doubtMs = 60_000
+const confirmationMs = 60_000
 /** For so long after a step back, a step to the date that was left counts as its correction. */
 const returnMsMax = 3_600_000
 
-export class BelievedDate {
+export class GuardedDate {
   readonly #wallMs: () => number
   readonly #isTrusted: boolean
   #dateMs: number
@@ -40,16 +40,16 @@ export class BelievedDate {
     if (expected - wallMs > jumpMsMax) this.#left = { dateMs: expected, at: now }
     const isAhead = !this.#isTrusted && wallMs - expected > jumpMsMax && !this.#isReturn(wallMs, now)
     const since = this.#aheadSince ?? before
-    this.#aheadSince = isAhead && now - since < doubtMs ? since : undefined
+    this.#aheadSince = isAhead && now - since < confirmationMs ? since : undefined
     this.#dateMs = this.#aheadSince === undefined ? wallMs : expected
     this.#at = now
     return Math.floor(this.#dateMs)
   }
 
   /** Returns undefined while the clock is believed. */
-  doubt (now: number): DateDoubt | undefined {
+  unconfirmedJump (now: number): ClockJump | undefined {
     const dateMs = this.at(now)
-    return this.#aheadSince === undefined ? undefined : { dateMs, leftMs: this.#aheadSince + doubtMs - now }
+    return this.#aheadSince === undefined ? undefined : { dateMs, leftMs: this.#aheadSince + confirmationMs - now }
   }
 
   #isReturn (wallMs: number, now: number): boolean {

@@ -9,7 +9,7 @@ export interface WheelAdd extends Message {
   readonly owner: ActorId
   /** Numbers of the owner's own, and when each is due: milliseconds since 1970. Borrowed. */
   readonly items: readonly number[]
-  readonly dues: readonly number[]
+  readonly dueTimes: readonly number[]
 }
 
 /** The owner wants to be told of nothing more. */
@@ -34,7 +34,7 @@ export interface WheelDue extends Message {
 }
 
 /** The clock has jumped ahead, and the wheel goes by an earlier date for now. */
-export interface DateDoubt {
+export interface ClockJump {
   /** The wheel's date, in milliseconds since 1970. */
   readonly dateMs: number
   /** After so long it believes the clock. */

@@ -13,7 +13,7 @@ const entriesMax = 10_000
 /** The wheel is made smaller in one piece: about as much work. */
 const shrinkEntriesMax = 100_000
 /** However late the next one is due: the clock may be moved meanwhile. */
-const lookMsMax = 1000
+const checkIntervalMsMax = 1000
 /** Numbers that the wheel has for owners. */
 const ownersMax = 65_536
 
@@ -34,7 +34,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   #left: number[] = []
   /** Of these, those whose entries the present look at all entries removes. */
   #leaving: number[] = []
-  #lookFrom = 0
+  #sweepFrom = 0
   /** What is due in this turn. An owner stays in it until it has been told that nothing more is due. */
   readonly #due = new Map<ActorId, number[]>()
   #timer: TimerId | undefined
@@ -65,7 +65,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     return this.#advance(out, now)
   }
 
-  #add ({ owner, items, dues }: WheelAdd): void {
+  #add ({ owner, items, dueTimes }: WheelAdd): void {
     let number = this.#numbers.get(owner)
     if (number === undefined) {
       number = this.#freeNumbers.pop() ?? this.#owners.length
@@ -73,7 +73,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
       this.#owners[number] = owner
       this.#numbers.set(owner, number)
     }
-    for (let i = 0; i < items.length; i++) this.#wheel.insert(number, items[i]!, dues[i]!)
+    for (let i = 0; i < items.length; i++) this.#wheel.insert(number, items[i]!, dueTimes[i]!)
   }
 
   /** Its entries go in pieces; until then they are passed over. */
@@ -116,8 +116,8 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
 
   #clean (): void {
     if (this.#leaving.length === 0) [this.#leaving, this.#left] = [this.#left, []]
-    this.#lookFrom = this.#wheel.removeOf(number => this.#owners[number] === undefined, this.#lookFrom, entriesMax)
-    if (this.#lookFrom > 0) return
+    this.#sweepFrom = this.#wheel.removeOf(number => this.#owners[number] === undefined, this.#sweepFrom, entriesMax)
+    if (this.#sweepFrom > 0) return
     for (const number of this.#leaving) this.#freeNumbers.push(number)
     this.#leaving = []
   }
@@ -125,7 +125,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   /** @param nextMs  from now until there is something to do; Infinity: the wheel is empty */
   #sleep (nextMs: number, out: Outbox, now: number): void {
     if (nextMs === Infinity) return
-    const delayMs = Math.min(Math.max(0, nextMs), lookMsMax)
+    const delayMs = Math.min(Math.max(0, nextMs), checkIntervalMsMax)
     // Dates are whole milliseconds, so a timer for the same one may differ by a fraction.
     if (this.#timerAt - (now + delayMs) < 1) return
     if (this.#timer !== undefined) out.cancel(this.#timer)

@@ -25,7 +25,7 @@ function stateOf ({ id, phase, isCommit }: TransactionRow, lacksMarkers: LacksMa
 export function describe (transactionalId: string, rows: Rows, lacksMarkers: LacksMarkers): DescribedTransaction {
   const row = rows.get(transactionalId)
   const { producerId, epoch } = row?.identity ?? row?.previous ?? { producerId: -1, epoch: -1 }
-  const isUnderWay = row?.phase === 'open' || lacksMarkers(transactionalId)
+  const isInFlight = row?.phase === 'open' || lacksMarkers(transactionalId)
   return {
     transactionalId,
     errorCode: row === undefined ? ErrorCode.TRANSACTIONAL_ID_NOT_FOUND : ErrorCode.NONE,
@@ -33,8 +33,8 @@ export function describe (transactionalId: string, rows: Rows, lacksMarkers: Lac
     epoch,
     state: row === undefined ? 'Empty' : stateOf(row, lacksMarkers),
     timeoutMs: row?.timeoutMs ?? 0,
-    startedAt: isUnderWay ? row!.startedAt : -1,
-    topics: isUnderWay ? row!.participants.list() : []
+    startedAt: isInFlight ? row!.startedAt : -1,
+    topics: isInFlight ? row!.participants.list() : []
   }
 }
 

@@ -19,8 +19,8 @@ import type { TransactionRow } from './transaction-table.ts'
 
 export interface EndingLimits {
   /** That are under way. */
-  readonly questionsMax: number
-  readonly participantQuestionsMax: number
+  readonly requestsMax: number
+  readonly participantRequestsMax: number
   /** Of all participants that did not take their last one. */
   readonly retriesMax: number
   /** In one question. */
@@ -28,13 +28,13 @@ export interface EndingLimits {
 }
 
 export const endingLimits: EndingLimits = {
-  questionsMax: 1000,
-  participantQuestionsMax: 100,
+  requestsMax: 1000,
+  participantRequestsMax: 100,
   retriesMax: 250,
   markersMax: 1000
 }
 
-const answerMs = 10_000
+const replyTimeoutMs = 10_000
 /** For the way to the leader and back. */
 const graceMs = 1000
 const retryBackOff = { firstMs: 50, msMax: 1000 }
@@ -55,13 +55,13 @@ interface Participant {
   readonly partition: number
   /** By transactional id. */
   readonly markers: Map<string, TransactionMarker>
-  questions: number
+  requestCount: number
   /** Consecutive back-offs; 0: the participant accepted the last request. */
   failures: number
   readonly pause: Deadline<Outbox>
 }
 
-interface Question {
+interface MarkerRequest {
   readonly participant: Participant
   readonly markers: ReadonlyArray<readonly [id: string, marker: TransactionMarker]>
   readonly isRetry: boolean
@@ -77,7 +77,7 @@ export class Endings {
   readonly #ready = new Set<Participant>()
   /** The same for those that did not take the last question. */
   readonly #retried = new Set<Participant>()
-  readonly #questions = new Map<number, Question>()
+  readonly #inFlight = new Map<number, MarkerRequest>()
   #retries = 0
 
   constructor (options: EndingsOptions) {
@@ -105,39 +105,41 @@ export class Endings {
 
   /** Asks whoever may be asked. Markers of one turn for one participant go together: call it at the end of a turn. */
   send (out: Outbox): void {
-    const { questionsMax, participantQuestionsMax, retriesMax } = this.#options.limits
+    const { requestsMax, participantRequestsMax, retriesMax } = this.#options.limits
     for (const participant of this.#retried) {
-      if (this.#questions.size >= questionsMax || this.#retries >= retriesMax) break
+      if (this.#inFlight.size >= requestsMax || this.#retries >= retriesMax) break
       this.#retried.delete(participant)
       this.#ask(participant, out)
     }
     for (const participant of this.#ready) {
-      if (this.#questions.size >= questionsMax) break
+      if (this.#inFlight.size >= requestsMax) break
       this.#ask(participant, out)
       this.#ready.delete(participant)
       // What is left has its turn after the others.
-      if (participant.markers.size > 0 && participant.questions < participantQuestionsMax) this.#ready.add(participant)
+      if (participant.markers.size > 0 && participant.requestCount < participantRequestsMax) {
+        this.#ready.add(participant)
+      }
     }
   }
 
   /** @returns whether it was the answer to one of its questions */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    const question = this.#questions.get(reply.correlation)
-    if (question === undefined) return false
-    this.#questions.delete(reply.correlation)
-    const { participant, markers, isRetry } = question
-    participant.questions--
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const request = this.#inFlight.get(reply.correlation)
+    if (request === undefined) return false
+    this.#inFlight.delete(reply.correlation)
+    const { participant, markers, isRetry } = request
+    participant.requestCount--
     if (isRetry) this.#retries--
-    const refused = markers.filter((_, index) => !isTaken(reply, index))
-    for (const [id, marker] of refused) participant.markers.set(id, marker)
-    if (refused.length === 0) participant.failures = 0
+    const rejected = markers.filter((_, index) => !isTaken(reply, index))
+    for (const [id, marker] of rejected) participant.markers.set(id, marker)
+    if (rejected.length === 0) participant.failures = 0
     else if (participant.pause.dueMs === Infinity) {
       this.#ready.delete(participant)
       this.#options.deadlines.set(participant.pause, now + backOffMs(retryBackOff, ++participant.failures))
     }
     this.#offer(participant)
     for (const [id] of markers) if (!participant.markers.has(id)) this.#tookMarker(id, now)
-    if (participant.markers.size === 0 && participant.questions === 0) this.#forget(participant)
+    if (participant.markers.size === 0 && participant.requestCount === 0) this.#forget(participant)
     out.turnEnd()
     return true
   }
@@ -150,7 +152,7 @@ export class Endings {
       topicId,
       partition,
       markers: new Map(),
-      questions: 0,
+      requestCount: 0,
       failures: 0,
       pause: new Deadline<Outbox>(key, out => {
         this.#offer(participant)
@@ -163,30 +165,30 @@ export class Endings {
 
   /** Lets it be asked, if there is something to say and nothing against it. */
   #offer (participant: Participant): void {
-    const { markers, pause, failures, questions } = participant
+    const { markers, pause, failures, requestCount } = participant
     if (markers.size === 0 || pause.dueMs !== Infinity) return
-    if (failures === 0 && questions < this.#options.limits.participantQuestionsMax) this.#ready.add(participant)
-    else if (failures > 0 && questions === 0) this.#retried.add(participant)
+    if (failures === 0 && requestCount < this.#options.limits.participantRequestsMax) this.#ready.add(participant)
+    else if (failures > 0 && requestCount === 0) this.#retried.add(participant)
   }
 
   #ask (participant: Participant, out: Outbox): void {
     const { topicId, partition, failures } = participant
     const markers = [...participant.markers.entries().take(this.#options.limits.markersMax)]
     for (const [id] of markers) participant.markers.delete(id)
-    const question: Omit<WriteMarkers, 'replyTo' | 'correlation'> = {
+    const body: Omit<WriteMarkers, 'replyTo' | 'correlation'> = {
       kind: 'write-markers',
       markers: markers.map(([, marker]) => marker)
     }
     const correlation = out.ask<AskLeader>(this.#options.network, {
       kind: 'ask-leader',
       place: { topicId, partition },
-      question,
-      waitMs: answerMs
-    }, answerMs + graceMs)
-    participant.questions++
+      body,
+      waitMs: replyTimeoutMs
+    }, replyTimeoutMs + graceMs)
+    participant.requestCount++
     const isRetry = failures > 0
     if (isRetry) this.#retries++
-    this.#questions.set(correlation, { participant, markers, isRetry })
+    this.#inFlight.set(correlation, { participant, markers, isRetry })
   }
 
   #tookMarker (id: string, now: number): void {

@@ -1,8 +1,8 @@
 /** What participants and coordinators of transactions on different brokers may ask each other, field by field: none of it is believed before it was looked at. */
 import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/encoding/guards.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
-import { foreignKind } from '../../replica/foreign-kind.ts'
-import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
+import { remoteKind } from '../../replica/foreign-kind.ts'
+import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import type {
   FindOutcome,
   JoinTransaction,
@@ -36,11 +36,11 @@ const marker = objectOf<TransactionMarker>({
   coordinatorTerm: integerOf(1)
 })
 
-type Asked = JoinTransaction | FindOutcome | WriteMarkers
-type Answer = TransactionJoined | OutcomeKnown | MarkersWritten
+type RemoteRequest = JoinTransaction | FindOutcome | WriteMarkers
+type RemoteReply = TransactionJoined | OutcomeKnown | MarkersWritten
 
-const kinds: Readonly<Record<Asked['kind'] | Answer['kind'], ForeignKind>> = {
-  'join-transaction': foreignKind<JoinTransaction>({
+const kinds: Readonly<Record<RemoteRequest['kind'] | RemoteReply['kind'], RemoteKind>> = {
+  'join-transaction': remoteKind<JoinTransaction>({
     ...identity,
     transactionalId: isId,
     connection: isCount,
@@ -48,21 +48,21 @@ const kinds: Readonly<Record<Asked['kind'] | Answer['kind'], ForeignKind>> = {
     adds: isBoolean,
     waitMs: isAmount
   }, 'transaction-joined'),
-  'find-outcome': foreignKind<FindOutcome>(identity, 'outcome-known'),
-  'write-markers': foreignKind<WriteMarkers>({ markers: listOf(marker, listMax) }, 'markers-written'),
+  'find-outcome': remoteKind<FindOutcome>(identity, 'outcome-known'),
+  'write-markers': remoteKind<WriteMarkers>({ markers: listOf(marker, listMax) }, 'markers-written'),
 
-  'transaction-joined': foreignKind<TransactionJoined>({
+  'transaction-joined': remoteKind<TransactionJoined>({
     errorCode: isErrorCode,
     number: isCount,
     missing: participants
   }),
-  'outcome-known': foreignKind<OutcomeKnown>({
+  'outcome-known': remoteKind<OutcomeKnown>({
     errorCode: isErrorCode,
     outcome: oneOf('unknown', 'open', 'committed', 'aborted'),
     number: isCount,
     markerEpoch: integerOf(-1, 2 ** 15 - 1)
   }),
-  'markers-written': foreignKind<MarkersWritten>({ errorCodes: listOf(isErrorCode, listMax) })
+  'markers-written': remoteKind<MarkersWritten>({ errorCodes: listOf(isErrorCode, listMax) })
 }
 
-export const foreignTransactionKinds: ForeignKinds = new Map(Object.entries(kinds))
+export const remoteTransactionKinds: RemoteKinds = new Map(Object.entries(kinds))

@@ -32,9 +32,9 @@ export interface Owners {
 }
 
 /** Who may ask for an identity. `nobody`: a new instance, which has none. */
-export type Asker = 'nobody' | 'present' | 'previous'
+export type Requester = 'new' | 'present' | 'previous'
 /** `older`: another one took over. `unknown`: the transactional id never belonged to it, or that is long ago. */
-export type Standing = Asker | 'older' | 'unknown'
+export type Ownership = Requester | 'older' | 'unknown'
 
 export const isSame = (one: Identity | null, other: Identity | null): boolean =>
   one !== null && other !== null && one.producerId === other.producerId && one.epoch === other.epoch
@@ -43,12 +43,14 @@ export const isSame = (one: Identity | null, other: Identity | null): boolean =>
 const bare = (identity: Identity | null): Identity | null =>
   identity === null ? null : { producerId: identity.producerId, epoch: identity.epoch }
 
-export function standingOf (asked: Identity, { identity, previous }: Owners): Standing {
+export function ownershipOf (requested: Identity, { identity, previous }: Owners): Ownership {
   // No producer has id 0: @platformatic/kafka sends 0 and 0 where it means none.
-  if (asked.producerId <= 0) return 'nobody'
-  if (isSame(asked, identity)) return 'present'
-  if (isSame(asked, previous)) return 'previous'
-  return asked.producerId === identity?.producerId || asked.producerId === previous?.producerId ? 'older' : 'unknown'
+  if (requested.producerId <= 0) return 'new'
+  if (isSame(requested, identity)) return 'present'
+  if (isSame(requested, previous)) return 'previous'
+  return requested.producerId === identity?.producerId || requested.producerId === previous?.producerId
+    ? 'older'
+    : 'unknown'
 }
 
 /** What counts from some step on. */
@@ -63,9 +65,12 @@ function after ({ producerId, epoch }: Identity, epochMax: number): Identity | n
 }
 
 /** Somebody gets an identity. */
-export function initialize (asker: Asker, { identity, previous }: Owners, epochMax: number): Succession {
-  if (asker === 'previous') return { next: identity, previous: bare(previous) }
-  return { next: identity === null ? null : after(identity, epochMax), previous: asker === 'present' ? identity : null }
+export function initialize (requester: Requester, { identity, previous }: Owners, epochMax: number): Succession {
+  if (requester === 'previous') return { next: identity, previous: bare(previous) }
+  return {
+    next: identity === null ? null : after(identity, epochMax),
+    previous: requester === 'present' ? identity : null
+  }
 }
 
 /**

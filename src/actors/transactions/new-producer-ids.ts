@@ -4,13 +4,13 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { AllocateProducerId, ProducerIdAllocated } from '../controller/messages.ts'
 
-const answerMs = 5000
+const replyTimeoutMs = 5000
 
 export class NewProducerIds {
   readonly #controller: ActorId
   readonly #ids: number[] = []
   /** Questions under way. */
-  readonly #asked = new Set<number>()
+  readonly #inFlight = new Set<number>()
   /** Transactional ids that wait for one, in order. */
   readonly #waiting = new Set<string>()
 
@@ -18,7 +18,7 @@ export class NewProducerIds {
     this.#controller = controller
   }
 
-  /** @returns undefined: there is none yet, and {@link answered} will name this transactional id */
+  /** @returns undefined: there is none yet, and {@link onReply} will name this transactional id */
   take (transactionalId: string, out: Outbox): number | undefined {
     const producerId = this.#ids.pop()
     if (producerId === undefined) this.#waiting.add(transactionalId)
@@ -28,14 +28,16 @@ export class NewProducerIds {
 
   /** Asks for those that are wanted, and for one more. */
   fill (out: Outbox): void {
-    while (this.#ids.length + this.#asked.size <= this.#waiting.size) {
-      this.#asked.add(out.ask<AllocateProducerId>(this.#controller, { kind: 'allocate-producer-id' }, answerMs))
+    while (this.#ids.length + this.#inFlight.size <= this.#waiting.size) {
+      this.#inFlight.add(
+        out.ask<AllocateProducerId>(this.#controller, { kind: 'allocate-producer-id' }, replyTimeoutMs)
+      )
     }
   }
 
   /** @returns who goes on now, with an id or without; undefined: it was no answer to one of its questions */
-  answered (reply: Reply, out: Outbox): { readonly isThere: boolean, readonly waited: readonly string[] } | undefined {
-    if (!this.#asked.delete(reply.correlation)) return undefined
+  onReply (reply: Reply, out: Outbox): { readonly isThere: boolean, readonly waited: readonly string[] } | undefined {
+    if (!this.#inFlight.delete(reply.correlation)) return undefined
     const { errorCode, producerId } = reply.kind === 'producer-id-allocated'
       ? reply as ProducerIdAllocated
       : { errorCode: -1, producerId: -1 }

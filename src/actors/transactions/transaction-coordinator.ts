@@ -20,7 +20,7 @@ import { type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../runtime/deadlines.ts'
 import { describe, list, outcomeOf } from './descriptions.ts'
 import { type EndingLimits, endingLimits, Endings } from './endings.ts'
-import { type Asker, end, initialize, isSame, type Owners, standingOf, type Succession } from './identities.ts'
+import { type Requester, end, initialize, isSame, type Owners, ownershipOf, type Succession } from './identities.ts'
 import type {
   EndTransaction,
   InitProducer,
@@ -38,7 +38,7 @@ import { ParticipantSet } from './participants.ts'
 import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
 import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
 import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
-import { Upkeep } from './upkeep.ts'
+import { Maintenance } from './upkeep.ts'
 
 /** Requests wait so long for others of their id. Many clients end a transaction at an error that others repeat. */
 const waitMs = 2000
@@ -47,7 +47,7 @@ const joinWaitMsMax = 4000
 /** When a transaction whose time is up is looked at again, if a step of its id is under way. */
 const busyMs = 100
 /** A timer that comes this late says that the process stood still. What producers sent meanwhile is read after it, so they get this time besides. */
-const standstillMs = 1000
+const stallMs = 1000
 const timer: TransactionTimer = { kind: 'transaction-timer' }
 
 export interface TransactionCoordinatorOptions {
@@ -76,7 +76,7 @@ export interface TransactionCounts {
 
 type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
 
-interface Asked<Request extends ProducerRequest = ProducerRequest> {
+interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   readonly request: Request
   /** Until when it may wait. */
   readonly dueMs: number
@@ -91,7 +91,7 @@ interface Joining {
   partitions: number
 }
 
-const nobody: Owners = { identity: null, previous: null }
+const noOwners: Owners = { identity: null, previous: null }
 const noParticipants = new ParticipantSet()
 
 export class TransactionCoordinator {
@@ -99,12 +99,12 @@ export class TransactionCoordinator {
   readonly #table: TransactionTable
   readonly #config: TransactionConfig
   readonly #deadlines = new Deadlines<Outbox>(timer)
-  readonly #busy: BusyKeys<TransactionEntry, Asked>
+  readonly #busy: BusyKeys<TransactionEntry, HeldRequest>
   readonly #endings: Endings
   readonly #producerIds: NewProducerIds
-  readonly #upkeep: Upkeep
+  readonly #maintenance: Maintenance
   /** By transactional id, as all that follow: the first request that waits, if that is for something else than another step. */
-  readonly #held = new Map<string, Asked>()
+  readonly #held = new Map<string, HeldRequest>()
   readonly #joining = new Map<string, Joining>()
   /** When open transactions have lasted too long. */
   readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
@@ -130,7 +130,7 @@ export class TransactionCoordinator {
       limits: { ...endingLimits, ...limits },
       ended: (id, now) => this.#ended(id, now)
     })
-    this.#upkeep = new Upkeep({
+    this.#maintenance = new Maintenance({
       table,
       decisions,
       busy: this.#busy,
@@ -166,7 +166,7 @@ export class TransactionCoordinator {
         this.#arrive(message, out, now)
         break
       case 'find-outcome':
-        this.#tellCertain(message, {
+        this.#tellConfirmed(message, {
           kind: 'outcome-known',
           correlation: message.correlation,
           errorCode: ErrorCode.NONE,
@@ -174,14 +174,14 @@ export class TransactionCoordinator {
         }, out)
         break
       case 'describe-transactions':
-        this.#tellCertain(message, {
+        this.#tellConfirmed(message, {
           kind: 'transactions-described',
           correlation: message.correlation,
           transactions: message.transactionalIds.map(id => describe(id, rows, lacksMarkers))
         }, out)
         break
       case 'list-transactions':
-        this.#tellCertain(message, {
+        this.#tellConfirmed(message, {
           kind: 'transactions-listed',
           correlation: message.correlation,
           errorCode: ErrorCode.NONE,
@@ -198,13 +198,13 @@ export class TransactionCoordinator {
   }
 
   /** @returns whether it was the answer to one of its own questions */
-  answered (reply: Reply, out: Outbox, now: number): boolean {
-    const producerIds = this.#producerIds.answered(reply, out)
-    if (producerIds === undefined && !this.#endings.answered(reply, out, now)) return false
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const producerIds = this.#producerIds.onReply(reply, out)
+    if (producerIds === undefined && !this.#endings.onReply(reply, out, now)) return false
     for (const id of producerIds?.waited ?? []) {
-      const asked = this.#held.get(id)
+      const held = this.#held.get(id)
       if (producerIds!.isThere) this.#release(id)
-      else if (asked !== undefined) this.#giveUp(asked, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+      else if (held !== undefined) this.#giveUp(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     this.settle(out, now)
     return true
@@ -229,16 +229,16 @@ export class TransactionCoordinator {
   /** See {@link Actor.followDate}. */
   followDate (out: Outbox, now: number): boolean {
     const wallMs = this.#options.wallMs(now)
-    if (this.#upkeep.isRemoving || wallMs === this.#followedMs) return this.#upkeep.isRemoving
-    if (this.#upkeep.expire(out, now)) this.#followedMs = wallMs
+    if (this.#maintenance.isRemoving || wallMs === this.#followedMs) return this.#maintenance.isRemoving
+    if (this.#maintenance.expire(out, now)) this.#followedMs = wallMs
     this.settle(out, now)
     return true
   }
 
   /** Goes on with what was decided since. Call it after anything that may have committed entries. */
   settle (out: Outbox, now: number): void {
-    for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#goOn(step.key, out, now)
-    this.#upkeep.settle(now)
+    for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
+    this.#maintenance.settle(now)
     this.#deadlines.arm(out, now)
   }
 
@@ -246,16 +246,16 @@ export class TransactionCoordinator {
 
   #arrive (request: ProducerRequest, out: Outbox, now: number): void {
     const problem = this.#problemOf(request)
-    if (problem !== ErrorCode.NONE) return refuse(request, problem, out)
+    if (problem !== ErrorCode.NONE) return reject(request, problem, out)
     const { transactionalId: id } = request
-    const asked: Asked = {
+    const held: HeldRequest = {
       request,
       dueMs: now + (request.kind === 'join-transaction' ? Math.min(request.waitMs, joinWaitMsMax) : waitMs)
     }
     const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) ||
-      (!this.#busy.isAwaited(id) && this.#goesAlong(asked))
-    if (mayGo) this.#handle(asked, out, now)
-    else this.#wait(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out)
+      (!this.#busy.isAwaited(id) && this.#goesAlong(held))
+    if (mayGo) this.#handle(held, out, now)
+    else this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out)
   }
 
   #problemOf (request: ProducerRequest): number {
@@ -275,73 +275,73 @@ export class TransactionCoordinator {
   }
 
   /** Partitions that join one transaction do not wait for one another. */
-  #goesAlong ({ request }: Asked): boolean {
+  #goesAlong ({ request }: HeldRequest): boolean {
     return request.kind === 'join-transaction' && request.adds && this.#joining.has(request.transactionalId)
   }
 
-  #goOn (id: string, out: Outbox, now: number): void {
+  #resume (id: string, out: Outbox, now: number): void {
     this.#followTransaction(id, now)
-    const next = (): Asked | undefined => this.#busy.take(id, asked => this.#goesAlong(asked))
-    for (let asked = next(); asked !== undefined; asked = next()) {
-      this.#deadlines.clear(asked.deadline!)
-      this.#handle(asked, out, now)
+    const next = (): HeldRequest | undefined => this.#busy.take(id, held => this.#goesAlong(held))
+    for (let held = next(); held !== undefined; held = next()) {
+      this.#deadlines.clear(held.deadline!)
+      this.#handle(held, out, now)
     }
   }
 
   /** @param errorCode  what it is told if it has waited too long */
-  #wait (asked: Asked, errorCode: number, out: Outbox, isFirst = false): void {
-    const { request, dueMs } = asked
-    if (this.#busy.isFull) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-    asked.deadline = new Deadline<Outbox>(request.transactionalId, out => this.#giveUp(asked, errorCode, out))
-    this.#deadlines.set(asked.deadline, dueMs)
-    this.#busy.wait(request.transactionalId, asked, isFirst)
+  #wait (held: HeldRequest, errorCode: number, out: Outbox, isFirst = false): void {
+    const { request, dueMs } = held
+    if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    held.deadline = new Deadline<Outbox>(request.transactionalId, out => this.#giveUp(held, errorCode, out))
+    this.#deadlines.set(held.deadline, dueMs)
+    this.#busy.wait(request.transactionalId, held, isFirst)
   }
 
   /** The request is the next one of its id, as soon as it is told to {@link #release}. */
-  #hold (asked: Asked, errorCode: number, out: Outbox, now: number): void {
-    const { transactionalId: id } = asked.request
-    if (this.#busy.isFull) return refuse(asked.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+  #hold (held: HeldRequest, errorCode: number, out: Outbox, now: number): void {
+    const { transactionalId: id } = held.request
+    if (this.#busy.isFull) return reject(held.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     this.#busy.pause(id, now)
-    this.#held.set(id, asked)
-    this.#wait(asked, errorCode, out, true)
+    this.#held.set(id, held)
+    this.#wait(held, errorCode, out, true)
   }
 
   #release (id: string): void {
     if (this.#held.delete(id)) this.#busy.resume(id)
   }
 
-  #giveUp (asked: Asked, errorCode: number, out: Outbox): void {
-    const { transactionalId: id } = asked.request
-    this.#deadlines.clear(asked.deadline!)
-    this.#busy.forget(id, asked)
-    refuse(asked.request, errorCode, out)
-    if (this.#held.get(id) === asked) this.#release(id)
+  #giveUp (held: HeldRequest, errorCode: number, out: Outbox): void {
+    const { transactionalId: id } = held.request
+    this.#deadlines.clear(held.deadline!)
+    this.#busy.forget(id, held)
+    reject(held.request, errorCode, out)
+    if (this.#held.get(id) === held) this.#release(id)
   }
 
   // --- requests of producers
 
-  #handle (asked: Asked, out: Outbox, now: number): void {
-    const { request } = asked
+  #handle (held: HeldRequest, out: Outbox, now: number): void {
+    const { request } = held
     const row = this.#table.rows.get(request.transactionalId)
     // An id that was forgotten is given anew to whoever asks for it.
-    const standing = row === undefined && request.kind === 'init-producer'
-      ? 'nobody'
-      : standingOf(request, row ?? nobody)
-    if (standing === 'older') return this.#refuseCertain(request, ErrorCode.PRODUCER_FENCED, out)
-    if (standing === 'unknown' || (standing === 'nobody' && request.kind !== 'init-producer')) {
-      return this.#refuseCertain(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
+    const ownership = row === undefined && request.kind === 'init-producer'
+      ? 'new'
+      : ownershipOf(request, row ?? noOwners)
+    if (ownership === 'older') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
+    if (ownership === 'unknown' || (ownership === 'new' && request.kind !== 'init-producer')) {
+      return this.#rejectConfirmed(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
     }
-    if (this.#mayBeLate(request, row)) return refuse(request, ErrorCode.NETWORK_EXCEPTION, out)
-    if (row !== undefined) this.#hear(request)
+    if (this.#mayBeLate(request, row)) return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
+    if (row !== undefined) this.#recordConnection(request)
     switch (request.kind) {
       case 'init-producer':
-        this.#initialize(asked, standing, row, out, now)
+        this.#initialize(held, ownership, row, out, now)
         break
       case 'join-transaction':
-        this.#join(asked as Asked<JoinTransaction>, standing, row!, out, now)
+        this.#join(held as HeldRequest<JoinTransaction>, ownership, row!, out, now)
         break
       case 'end-transaction':
-        this.#end(asked as Asked<EndTransaction>, standing, row!, out, now)
+        this.#end(held as HeldRequest<EndTransaction>, ownership, row!, out, now)
         break
       default:
         unreachable(request)
@@ -358,44 +358,50 @@ export class TransactionCoordinator {
     return request.connection !== 0 && request.connection < (oldest ?? 0)
   }
 
-  #hear ({ transactionalId, connection }: ProducerRequest): void {
+  #recordConnection ({ transactionalId, connection }: ProducerRequest): void {
     if (connection !== 0) this.#connections.set(transactionalId, connection)
   }
 
   /** Gives an identity: an open transaction is aborted first, and the last one has to be over everywhere. */
-  #initialize (asked: Asked, asker: Asker, row: TransactionRow | undefined, out: Outbox, now: number): void {
-    const { request } = asked
+  #initialize (
+    held: HeldRequest,
+    requester: Requester,
+    row: TransactionRow | undefined,
+    out: Outbox,
+    now: number
+  ): void {
+    const { request } = held
     const { transactionalId: id } = request
-    if (this.#endings.has(id)) return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     // Whoever has the previous one has not heard of the present one.
-    if (asker === 'previous' && row!.identity !== null) {
-      return this.#tellCertain(request, identified(request, row!.identity!), out)
+    if (requester === 'previous' && row!.identity !== null) {
+      return this.#tellConfirmed(request, identified(request, row!.identity!), out)
     }
     if (row?.phase === 'open') {
-      if (this.#busy.isFull) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+      if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
       const succession = end(
-        asker === 'nobody' ? 'never' : 'raised',
+        requester === 'new' ? 'never' : 'raised',
         row.identity!,
         row.previous,
         this.#config.epochMax
       )
       this.#decideEnd(row, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
-      return this.#wait(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
+      return this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
-    const { next, previous } = initialize(asker, row ?? nobody, this.#config.epochMax)
-    if (row === undefined && !this.#upkeep.makeRoom(out, now)) {
-      return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
+    if (row === undefined && !this.#maintenance.ensureCapacity(out, now)) {
+      return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     const identity = next ?? this.#newIdentity(id, out)
-    if (identity === undefined) return this.#hold(asked, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
-    if (row === undefined) this.#upkeep.idsComing++
+    if (identity === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    if (row === undefined) this.#maintenance.idsComing++
     const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : row!.timeoutMs
     this.#busy.decide(
       id,
       [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
       (committed, out) => {
-        if (row === undefined) this.#upkeep.idsComing--
-        this.#hear(request)
+        if (row === undefined) this.#maintenance.idsComing--
+        this.#recordConnection(request)
         tellDecided(request, identified(request, identity), committed, out)
       },
       out,
@@ -409,11 +415,17 @@ export class TransactionCoordinator {
     return producerId === undefined ? undefined : { producerId, epoch: 0 }
   }
 
-  #join (asked: Asked<JoinTransaction>, asker: Asker, row: TransactionRow, out: Outbox, now: number): void {
-    const { request } = asked
+  #join (
+    held: HeldRequest<JoinTransaction>,
+    requester: Requester,
+    row: TransactionRow,
+    out: Outbox,
+    now: number
+  ): void {
+    const { request } = held
     const { adds, topics, transactionalId: id } = request
-    if (asker === 'previous') {
-      return this.#refuseCertain(
+    if (requester === 'previous') {
+      return this.#rejectConfirmed(
         request,
         row.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED,
         out
@@ -425,19 +437,19 @@ export class TransactionCoordinator {
     if (missing.length === 0) {
       const reply = joined(request, { number: row.number })
       // A partition finds out by the number if this coordinator is deposed and does not know it. A client would write into the last transaction.
-      return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellCertain(request, reply, out)
+      return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
     }
-    if (!adds) return this.#tellCertain(request, joined(request, { number: row.number, missing }), out)
+    if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
     const joining = this.#joining.get(id) ?? { number: row.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
     if (!isOpen && joining.steps === 0 && this.#endings.has(id)) {
-      return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+      return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const count = missing.reduce((sum, [, partitions]) => sum + partitions.length, 0)
     if (participants.count + joining.partitions + count > this.#config.participantsMax) {
-      return refuse(request, ErrorCode.TRANSACTION_ABORTABLE, out)
+      return reject(request, ErrorCode.TRANSACTION_ABORTABLE, out)
     }
     const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
-    if (bytes > this.#config.bytesMax) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    if (bytes > this.#config.bytesMax) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     this.#joining.set(id, joining)
     this.#countJoining(id, joining, 1, count)
     this.#busy.decide(
@@ -459,22 +471,22 @@ export class TransactionCoordinator {
     if (joining.steps === 0) this.#joining.delete(id)
   }
 
-  #end (asked: Asked<EndTransaction>, asker: Asker, row: TransactionRow, out: Outbox, now: number): void {
-    const { request } = asked
+  #end (held: HeldRequest<EndTransaction>, requester: Requester, row: TransactionRow, out: Outbox, now: number): void {
+    const { request } = held
     const { isCommit, raisesEpoch, transactionalId: id } = request
-    if (asker === 'previous') return this.#endAgain(asked, row, out, now)
+    if (requester === 'previous') return this.#endAgain(held, row, out, now)
     if (row.phase !== 'open') {
       const isRepeated = row.phase !== 'none' && isSame(row.writer, row.identity)
         ? isCommit === row.isCommit
         : !isCommit
-      if (!raisesEpoch && isRepeated) return this.#tellCertain(request, identified(request, row.identity!), out)
-      if (!raisesEpoch || isCommit) return this.#refuseCertain(request, ErrorCode.INVALID_TXN_STATE, out)
+      if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
+      if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
       // Nothing has joined: only its epoch is raised.
-      if (this.#endings.has(id)) return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+      if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
     const next = succession.next ?? this.#newIdentity(id, out)
-    if (next === undefined) return this.#hold(asked, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
+    if (next === undefined) return this.#hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
     this.#decideEnd(
       row,
       { ...succession, next, isCommit, cause: 'asked' },
@@ -485,19 +497,19 @@ export class TransactionCoordinator {
   }
 
   /** From whoever has not heard that the transaction has ended. */
-  #endAgain (asked: Asked<EndTransaction>, row: TransactionRow, out: Outbox, now: number): void {
-    const { request } = asked
+  #endAgain (held: HeldRequest<EndTransaction>, row: TransactionRow, out: Outbox, now: number): void {
+    const { request } = held
     const { by, isCommit } = row.previous!
-    if (by !== 'asked' && by !== 'timeout') return this.#refuseCertain(request, ErrorCode.PRODUCER_FENCED, out)
+    if (by !== 'asked' && by !== 'timeout') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
     if (isCommit !== request.isCommit) {
-      return this.#refuseCertain(
+      return this.#rejectConfirmed(
         request,
         by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.INVALID_TXN_STATE,
         out
       )
     }
-    if (row.identity === null) return this.#initialize(asked, 'previous', row, out, now)
-    this.#tellCertain(request, identified(request, row.identity!), out)
+    if (row.identity === null) return this.#initialize(held, 'previous', row, out, now)
+    this.#tellConfirmed(request, identified(request, row.identity!), out)
   }
 
   // --- the end of transactions
@@ -527,7 +539,7 @@ export class TransactionCoordinator {
 
   /** All participants have their marker. */
   #ended (id: string, now: number): void {
-    this.#upkeep.ended(id, this.#table.rows.get(id)!.number, now)
+    this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
     this.#release(id)
   }
 
@@ -558,9 +570,9 @@ export class TransactionCoordinator {
 
   #passDeadlines (out: Outbox, now: number): void {
     const lateMs = this.#deadlines.fired(now)
-    if (lateMs >= standstillMs) {
+    if (lateMs >= stallMs) {
       for (const { deadline } of this.#timeouts.values()) {
-        this.#deadlines.set(deadline, deadline.dueMs + lateMs + standstillMs)
+        this.#deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
       }
     }
     // Those that are set meanwhile have their turn next time.
@@ -574,12 +586,12 @@ export class TransactionCoordinator {
   // --- answers that nothing was decided for
 
   /** Tells what is committed now, once others have confirmed that this coordinator leads. */
-  #tellCertain (request: TransactionRequest, reply: TransactionReply, out: Outbox): void {
+  #tellConfirmed (request: TransactionRequest, reply: TransactionReply, out: Outbox): void {
     this.#options.decisions.read((current, out) => tellDecided(request, reply, current, out), out)
   }
 
-  #refuseCertain (request: ProducerRequest, errorCode: number, out: Outbox): void {
-    this.#tellCertain(request, refusal(request, errorCode), out)
+  #rejectConfirmed (request: ProducerRequest, errorCode: number, out: Outbox): void {
+    this.#tellConfirmed(request, rejection(request, errorCode), out)
   }
 }
 
@@ -593,11 +605,11 @@ function sendOn ({ replyTo, correlation }: TransactionRequest, out: Outbox): voi
   out.tell(replyTo, undeliverable(correlation, 'restarting'))
 }
 
-function refuse (request: ProducerRequest, errorCode: number, out: Outbox): void {
-  out.tell(request.replyTo, refusal(request, errorCode))
+function reject (request: ProducerRequest, errorCode: number, out: Outbox): void {
+  out.tell(request.replyTo, rejection(request, errorCode))
 }
 
-function refusal (request: ProducerRequest, errorCode: number): TransactionReply {
+function rejection (request: ProducerRequest, errorCode: number): TransactionReply {
   return request.kind === 'join-transaction'
     ? joined(request, { errorCode, missing: request.topics })
     : identified(request, { producerId: -1, epoch: -1 }, errorCode)

@@ -15,7 +15,7 @@ const idsShare = 0.75
 /** Entries of one turn; the next ones follow a second later. */
 const entriesMax = 1000
 
-export interface UpkeepOptions {
+export interface MaintenanceOptions {
   readonly table: TransactionTable
   readonly decisions: Decisions<TransactionEntry>
   readonly busy: BusyKeys<TransactionEntry, unknown>
@@ -25,11 +25,11 @@ export interface UpkeepOptions {
   readonly wallMs: (now: number) => number
 }
 
-export class Upkeep {
-  readonly #options: UpkeepOptions
+export class Maintenance {
+  readonly #options: MaintenanceOptions
   /** By transactional id, in the order in which they ended everywhere; the table does not know it yet. */
   readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
-  readonly #saying = new Deadline<Outbox>('', (out, now) => this.#sayEnded(out, now))
+  readonly #endedDeadline = new Deadline<Outbox>('', (out, now) => this.#recordEnded(out, now))
   readonly #expiry = new Deadline<Outbox>('', (out, now) => {
     this.expire(out, now)
   })
@@ -38,7 +38,7 @@ export class Upkeep {
   /** Ids that are to go and still in the table. */
   #leaving = 0
 
-  constructor (options: UpkeepOptions) {
+  constructor (options: MaintenanceOptions) {
     this.#options = options
   }
 
@@ -58,11 +58,11 @@ export class Upkeep {
   ended (id: string, number: number, now: number): void {
     this.#ended.delete(id)
     this.#ended.set(id, { number, dueMs: now + endedAfterMs })
-    if (this.#saying.dueMs === Infinity) this.#options.deadlines.set(this.#saying, now + endedAfterMs)
+    if (this.#endedDeadline.dueMs === Infinity) this.#options.deadlines.set(this.#endedDeadline, now + endedAfterMs)
   }
 
   /** For a new id. @returns false: there is none */
-  makeRoom (out: Outbox, now: number): boolean {
+  ensureCapacity (out: Outbox, now: number): boolean {
     const { config: { bytesMax, idsMax, timeoutMsMax }, table } = this.#options
     if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
     const oldest = this.#idle().reduce<TransactionRow | undefined>(
@@ -106,12 +106,12 @@ export class Upkeep {
     )
   }
 
-  #sayEnded (out: Outbox, now: number): void {
+  #recordEnded (out: Outbox, now: number): void {
     const { decisions, deadlines, table, wallMs } = this.#options
     const entries: TransactionEnded[] = []
     for (const [id, { number, dueMs }] of this.#ended) {
       if (dueMs > now || entries.length === entriesMax) {
-        deadlines.set(this.#saying, Math.max(dueMs, now + endedAfterMs / 10))
+        deadlines.set(this.#endedDeadline, Math.max(dueMs, now + endedAfterMs / 10))
         break
       }
       this.#ended.delete(id)

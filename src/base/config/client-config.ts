@@ -5,7 +5,7 @@ import {
   brokers,
   checkValues,
   ConfigError,
-  doubtfulValues,
+  suspiciousValues,
   duration,
   type Given,
   integer,
@@ -104,6 +104,6 @@ export function loadClient (
   }
   const config = checkValues(clientSettings, given, problems)
   if (problems.length > 0) throw new ConfigError(problems)
-  warnings.push(...unknownVariables(environment), ...doubtfulValues(clientSettings, given, config))
+  warnings.push(...unknownVariables(environment), ...suspiciousValues(clientSettings, given, config))
   return { config, given: new Map([...given].map(([name, { from }]) => [name, from])), warnings }
 }

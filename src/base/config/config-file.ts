@@ -66,16 +66,16 @@ export function readConfigFile (
     } else if (value === null) {
       warnings.push(`${key} (from ${place}) has no value, so its default counts`)
     } else {
-      const said = settings[name]!.isText === true && typeof value !== 'object' ? written : value
+      const fileValue = settings[name]!.isText === true && typeof value !== 'object' ? written : value
       const before = given.get(name)
-      if (before !== undefined && String(before.value) !== String(said)) {
+      if (before !== undefined && String(before.value) !== String(fileValue)) {
         problems.push(
-          `${key}: ${JSON.stringify(said)} (from ${place}) contradicts ${
+          `${key}: ${JSON.stringify(fileValue)} (from ${place}) contradicts ${
             JSON.stringify(before.value)
           } (from ${before.from}); keep one of them`
         )
       }
-      given.set(name, { value: said, from: place })
+      given.set(name, { value: fileValue, from: place })
     }
   }
   return given

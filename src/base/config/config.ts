@@ -12,7 +12,7 @@ import {
   boolean,
   checkValues,
   ConfigError,
-  doubtfulValues,
+  suspiciousValues,
   duration,
   endpoints,
   type Given,
@@ -443,7 +443,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   warnings.push(
     ...unknownVariables(sources.environment ?? {}),
     ...unusedSettings(places),
-    ...doubtfulValues(settings, given, config)
+    ...suspiciousValues(settings, given, config)
   )
   const bindAddr = given.get('bindAddr')
   if (bindAddr?.value === '') {
@@ -489,7 +489,7 @@ export function optionWarnings (options: object): string[] {
   const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
   const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
   const given = new Map(known.map(([name, value]) => [name, { value, from: `option ${name}`, typed: name }]))
-  return [...unusedSettings(places), ...doubtfulValues(settings, given, {})]
+  return [...unusedSettings(places), ...suspiciousValues(settings, given, {})]
 }
 
 const withUnit = (value: unknown, unit: string | undefined): unknown =>

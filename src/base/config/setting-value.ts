@@ -35,9 +35,9 @@ export function readValue (text: string, range: ValueRange): ReadValue {
     case 'boolean':
       return (range.values ?? ['true', 'false']).includes(trimmed.toLowerCase())
         ? { value: trimmed.toLowerCase() }
-        : refusal(range)
+        : rejection(range)
     case 'string':
-      return range.values?.includes(trimmed) === false ? refusal(range) : { value: trimmed }
+      return range.values?.includes(trimmed) === false ? rejection(range) : { value: trimmed }
     case 'list':
       return readList(trimmed, range)
   }
@@ -55,7 +55,7 @@ function readWhole (text: string, range: ValueRange): ReadValue {
   const [min, max] = wholeRange(range)
   const [, sign, digits] = wholeNumber.exec(text) ?? []
   const number = digits === undefined ? undefined : sign === '-' ? -BigInt(digits) : BigInt(digits)
-  return number === undefined || number < min || number > max ? refusal(range) : { value: String(number) }
+  return number === undefined || number < min || number > max ? rejection(range) : { value: String(number) }
 }
 
 function wholeRange ({ type, min, max }: ValueRange): [min: bigint, max: bigint] {
@@ -66,7 +66,7 @@ function wholeRange ({ type, min, max }: ValueRange): [min: bigint, max: bigint]
 function readDecimal (text: string, range: ValueRange): ReadValue {
   const { min = -Infinity, max = Infinity } = range
   const number = decimal.test(text) ? Number(text.replace(/[df]$/i, '')) : NaN
-  return number >= min && number <= max ? { value: String(number) } : refusal(range)
+  return number >= min && number <= max ? { value: String(number) } : rejection(range)
 }
 
 function readList (text: string, range: ValueRange): ReadValue {
@@ -75,10 +75,10 @@ function readList (text: string, range: ValueRange): ReadValue {
   const isGood = elements.every(item =>
     (values === undefined || values.includes(item)) && (element === undefined || element.shape.test(item))
   )
-  return isGood ? { value: [...new Set(elements)].join(',') } : refusal(range)
+  return isGood ? { value: [...new Set(elements)].join(',') } : rejection(range)
 }
 
-const refusal = (range: ValueRange): ReadValue => ({ problem: allowedValues(range) })
+const rejection = (range: ValueRange): ReadValue => ({ problem: allowedValues(range) })
 
 /** Describes the allowed values in words. */
 export function allowedValues (range: ValueRange): string {

@@ -243,10 +243,10 @@ const hintOn = (value: unknown): string =>
 
 const secondMs = 1000
 /** A number without a unit below this was hardly meant in milliseconds where seconds are usual. */
-const doubtfulMs = 100
+const suspiciousMs = 100
 
 /** Returns a line for each value that was probably meant otherwise: `timeout: 5` in a file, `6M`, a folder named `~`. */
-export function doubtfulValues (
+export function suspiciousValues (
   settings: Record<string, Setting>,
   given: ReadonlyMap<string, Given>,
   values: Readonly<Record<string, unknown>>
@@ -259,10 +259,10 @@ export function doubtfulValues (
       ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined)
       : undefined
     if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
-    const isDoubtful = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) &&
+    const isSuspicious = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) &&
       values[name] === Number(value) &&
-      Number(value) > 0 && Number(value) < doubtfulMs && (parseDuration(fallback) ?? 0) >= secondMs
-    return isDoubtful ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
+      Number(value) > 0 && Number(value) < suspiciousMs && (parseDuration(fallback) ?? 0) >= secondMs
+    return isSuspicious ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
   })
 }
 

@@ -21,7 +21,7 @@ export function decode<T> (bytes: Uint8Array): T {
 }
 
 /** As {@link decode}, for bytes from another machine; undefined: they are no MessagePack, or claim to hold more than they do. */
-export function decodeForeign (bytes: Uint8Array): unknown {
+export function decodeUntrusted (bytes: Uint8Array): unknown {
   if (!isWholeMessagePack(bytes)) return undefined
   try {
     return decode(bytes)

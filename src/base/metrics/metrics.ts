@@ -82,7 +82,7 @@ export type ErrorClass = (typeof errorClasses)[number]
 export const errorIndex = (name: ErrorClass): number => errorClasses.indexOf(name)
 
 /** Why another broker's connection or question was refused: the numbers are those of the protocol, see net/peers/frames.ts. */
-export const peerRefusalReasons = [
+export const peerRejectionReasons = [
   'other',
   'malformed',
   'version',
@@ -278,7 +278,7 @@ export const metrics = {
     'peer_refusals_total',
     'Connections and questions of other brokers that were refused, by reason',
     'reason',
-    peerRefusalReasons
+    peerRejectionReasons
   ),
 
   loopLagSeconds: gauge('event_loop_lag_seconds', 'How late the last beat of the thread was', { perThread: true }),

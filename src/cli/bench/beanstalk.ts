@@ -32,7 +32,7 @@ export class Beanstalk {
   }
 
   /** @returns the words of the answer. @throws Error  it does not begin with `wanted` */
-  async ask (command: string, wanted: string): Promise<readonly string[]> {
+  async request (command: string, wanted: string): Promise<readonly string[]> {
     const words = await new Promise<readonly string[]>((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
       this.#waiting.push({ resolve, reject })

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 
-const answerMs = 3000
+const responseTimeoutMs = 3000
 /** USER_HZ, which is 100 on every architecture of Linux that Node.js runs on. */
 const ticksPerSecond = 100
 
@@ -26,8 +26,10 @@ async function brokerCpu (address: HostPort): Promise<(() => Promise<number>) | 
 }
 
 async function cpuOfPage (address: HostPort): Promise<number | undefined> {
-  const answer = await fetch(`http://${formatAddress(address)}/metrics`, { signal: AbortSignal.timeout(answerMs) })
-  const values = [...(await answer.text()).matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map((
+  const response = await fetch(`http://${formatAddress(address)}/metrics`, {
+    signal: AbortSignal.timeout(responseTimeoutMs)
+  })
+  const values = [...(await response.text()).matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map((
     [, value]
   ) => Number(value))
   return values.length === 2 ? values[0]! + values[1]! : undefined

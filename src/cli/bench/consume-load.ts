@@ -29,15 +29,15 @@ export async function consume (load: ThreadLoad, counts: ThreadCounts): Promise<
             const next = new Map(partitions.map(({ index }) => [index, ranges.get(index)!.start]))
             while (!counts.isStopped) {
               const startedMs = systemClock.monotonicMs()
-              const answer = await fetchBatches(
+              const response = await fetchBatches(
                 connection,
                 load.topic,
                 Array.from(next, ([partition, offset]) => ({ partition, offset })),
                 limits
               )
-              check(answer.errorCode)
+              check(response.errorCode)
               let messages = 0
-              for (const { partition, errorCode, records } of answer.partitions) {
+              for (const { partition, errorCode, records } of response.partitions) {
                 check(errorCode)
                 const read = walk(records)
                 messages += read.messages

@@ -14,14 +14,14 @@ export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<v
     ownConnections(load).map(async () => {
       const queue = new Beanstalk(brokers[0]!, timeoutMs)
       try {
-        await queue.ask(`use ${tube}`, 'USING')
-        await queue.ask(`watch ${tube}`, 'WATCHING')
-        await queue.ask('ignore default', 'WATCHING')
+        await queue.request(`use ${tube}`, 'USING')
+        await queue.request(`watch ${tube}`, 'WATCHING')
+        await queue.request('ignore default', 'WATCHING')
         const pace = new Pace(rate / connections, counts)
         for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
-          await queue.ask(put, 'INSERTED')
-          const [, id] = await queue.ask(reserve, 'RESERVED')
-          await queue.ask(`delete ${id}`, 'DELETED')
+          await queue.request(put, 'INSERTED')
+          const [, id] = await queue.request(reserve, 'RESERVED')
+          await queue.request(`delete ${id}`, 'DELETED')
           counts.add(1, valueBytes, systemClock.monotonicMs() - dueMs)
         }
       } finally {

@@ -68,9 +68,9 @@ async function receive (
 ): Promise<void> {
   const connection = await cluster.openTo(leader)
   for (let offset = 0; !counts.isStopped;) {
-    const { errorCode, partitions: [answer] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
-    check(errorCode || answer!.errorCode)
-    const { records } = answer!
+    const { errorCode, partitions: [response] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
+    check(errorCode || response!.errorCode)
+    const { records } = response!
     const nowMs = systemClock.monotonicMs()
     for (
       let at = 0;

@@ -1,7 +1,7 @@
 /** What users say to `ringmq bench`, checked before anything is sent. */
 import type { ClientFlags } from '../client-session.ts'
 import { parseAcks, parseCompression } from '../messages/produce-arguments.ts'
-import { parseSpan, refuse } from '../terminal/times.ts'
+import { parseSpan, reject } from '../terminal/times.ts'
 import { type HostPort, parseAddress } from '../../base/address.ts'
 import { parseSize } from '../../base/text/units.ts'
 import type { Load, Work } from './load.ts'
@@ -33,7 +33,7 @@ export interface BenchOptions {
 
 const durationMsMax = 24 * 3_600_000
 /** Large and rare messages go in smaller batches, unless the user wants something else. */
-const usualBatchBytes = 500_000
+const defaultBatchBytes = 500_000
 const batchBytesMax = 2 ** 26
 /** It carries the moment when it was sent. */
 const latencyBytesMin = 8
@@ -41,27 +41,27 @@ const latencyBytesMin = 8
 export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number): BenchOptions {
   const number = (flag: string, text: string | undefined, fallback: number, min: number, max: number): number => {
     const value = text === undefined ? fallback : /^\d{1,12}$/.test(text) ? Number(text) : NaN
-    return value >= min && value <= max ? value : refuse(flag, text!, `a whole number from ${min} to ${max}`)
+    return value >= min && value <= max ? value : reject(flag, text!, `a whole number from ${min} to ${max}`)
   }
   const durationMs = parseSpan('--duration', flags.duration ?? '10s')
   if (durationMs < 1000 || durationMs > durationMsMax) {
-    refuse('--duration', flags.duration!, 'a duration from 1s to 24h')
+    reject('--duration', flags.duration!, 'a duration from 1s to 24h')
   }
   const valueBytes = parseSize(flags.size ?? 100) ?? NaN
   const bytesMin = work === 'latency' ? latencyBytesMin : 1
   if (!(valueBytes >= bytesMin && valueBytes <= batchBytesMax)) {
-    refuse('--size', flags.size!, `a size from ${bytesMin} bytes to 64MiB`)
+    reject('--size', flags.size!, `a size from ${bytesMin} bytes to 64MiB`)
   }
   const threads = number('--threads', flags.threads, 1, 1, 64)
   const partitions = number('--partitions', flags.partitions, 4, 1, 10_000)
   const rate = number('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
-  const usualBatch = Math.max(
+  const defaultBatch = Math.max(
     1,
-    Math.min(100, Math.floor(usualBatchBytes / valueBytes), rate === 0 ? Infinity : Math.floor(rate / 100))
+    Math.min(100, Math.floor(defaultBatchBytes / valueBytes), rate === 0 ? Infinity : Math.floor(rate / 100))
   )
-  const batch = number('--batch', flags.batch, work === 'produce' || work === 'consume' ? usualBatch : 1, 1, 100_000)
+  const batch = number('--batch', flags.batch, work === 'produce' || work === 'consume' ? defaultBatch : 1, 1, 100_000)
   if (batch * valueBytes > batchBytesMax) {
-    refuse(
+    reject(
       '--batch',
       flags.batch!,
       `at most ${Math.floor(batchBytesMax / valueBytes)} messages of this --size, which are 64MiB`
@@ -90,7 +90,7 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
     replicas: number('--replicas', flags.replicas, 1, 1, 1000),
     jobsPort: number('--jobs-port', flags.jobsPort, 11_300, 1, 65_535),
     compare: flags.compare?.split(',').map(text =>
-      parseAddress(text) ?? refuse('--compare', flags.compare!, 'HOST:PORT')
+      parseAddress(text) ?? reject('--compare', flags.compare!, 'HOST:PORT')
     )
   }
 }

@@ -8,7 +8,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { cryptoChance, uuidHex } from '../../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { Cluster } from '../../client/cluster/cluster.ts'
 import { describeCluster } from '../../protocol/apis/describe-cluster.ts'
@@ -39,7 +39,7 @@ export interface Measured {
 export type OnProgress = (share: number, messagesPerSecond: number) => void
 
 const warmUpMs = 2000
-const lookMs = 250
+const checkIntervalMs = 250
 /** What consumers read. */
 const filledMessages = 1_000_000
 const filledBytesMax = 2 ** 28
@@ -48,7 +48,7 @@ const fillMsMax = 5000
 /** Of each partition. */
 const keptBytes = 2 ** 30
 /** A little below Kafka's default of max.message.bytes. */
-const usualBatchBytesMax = 1_000_000
+const defaultBatchBytesMax = 1_000_000
 const recordOverheadMax = 100
 
 export async function measure (
@@ -57,7 +57,7 @@ export async function measure (
   onProgress: OnProgress,
   signal: AbortSignal
 ): Promise<Measured> {
-  const load: Load = { ...options.load, brokers, topic: `ringmq-bench-${uuidHex(cryptoChance).slice(0, 8)}` }
+  const load: Load = { ...options.load, brokers, topic: `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 8)}` }
   if (load.work === 'jobs') return await run(load, brokers, options.durationMs, onProgress, signal)
   const cluster = new Cluster(load)
   try {
@@ -67,7 +67,7 @@ export async function measure (
       await cluster.createTopic(load.topic, options.partitions, options.replicas, settingsFor(load))
       await cluster.topic(load.topic)
       if (load.work === 'consume') await fill(load, signal)
-      const { brokers } = await (await cluster.any()).ask(describeCluster, 0, {})
+      const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
       return await run(load, brokers, options.durationMs, onProgress, signal)
     } finally {
       await cluster.deleteTopic(load.topic).catch((error: unknown) => tellLeft(load, error))
@@ -81,11 +81,11 @@ export async function measure (
 export async function reach (brokers: readonly HostPort[], { load: { work, timeoutMs } }: BenchOptions): Promise<void> {
   if (work === 'jobs') {
     const queue = new Beanstalk(brokers[0]!, timeoutMs)
-    await queue.ask('use default', 'USING').finally(() => queue.close())
+    await queue.request('use default', 'USING').finally(() => queue.close())
   } else {
     const cluster = new Cluster({ brokers, timeoutMs })
     // A port of another protocol accepts connections, too.
-    await cluster.any().then(async connection => await connection.ask(describeCluster, 0, {})).finally(() =>
+    await cluster.any().then(async connection => await connection.request(describeCluster, 0, {})).finally(() =>
       cluster.close()
     )
   }
@@ -111,7 +111,7 @@ function settingsFor ({ work, batch, valueBytes }: Load): Array<{ name: string, 
         { name: 'retention.bytes', value: String(keptBytes) },
         { name: 'segment.bytes', value: String(keptBytes / 8) }
       ],
-    ...batchBytes < usualBatchBytesMax ? [] : [{ name: 'max.message.bytes', value: String(batchBytes) }]
+    ...batchBytes < defaultBatchBytesMax ? [] : [{ name: 'max.message.bytes', value: String(batchBytes) }]
   ]
 }
 
@@ -119,14 +119,18 @@ async function fill (load: Load, signal: AbortSignal): Promise<void> {
   const messages = Math.min(filledMessages, Math.ceil(filledBytesMax / load.valueBytes))
   await withThreads({ ...load, work: 'produce', rate: 0 }, signal, async (counts, signal) => {
     await firstMessage(counts, signal)
-    for (let passedMs = 0; passedMs < fillMsMax && Counted.now(counts).messages < messages; passedMs += lookMs) {
-      await setTimeout(lookMs, undefined, { signal })
+    for (
+      let passedMs = 0;
+      passedMs < fillMsMax && Counted.now(counts).messages < messages;
+      passedMs += checkIntervalMs
+    ) {
+      await setTimeout(checkIntervalMs, undefined, { signal })
     }
   })
 }
 
 async function firstMessage (counts: SharedArrayBuffer, signal: AbortSignal): Promise<void> {
-  while (Counted.now(counts).messages === 0) await setTimeout(lookMs, undefined, { signal })
+  while (Counted.now(counts).messages === 0) await setTimeout(checkIntervalMs, undefined, { signal })
 }
 
 async function run (
@@ -143,7 +147,7 @@ async function run (
     const [before, cpuBefore, startedMs] = [Counted.now(counts), await cpu?.(), systemClock.monotonicMs()]
     for (let passedMs = 0; passedMs < durationMs; passedMs = systemClock.monotonicMs() - startedMs) {
       onProgress(passedMs / durationMs, Counted.now(counts).since(before).messages / Math.max(passedMs, 1) * 1000)
-      await setTimeout(Math.min(lookMs, durationMs - passedMs), undefined, { signal })
+      await setTimeout(Math.min(checkIntervalMs, durationMs - passedMs), undefined, { signal })
     }
     const counted = Counted.now(counts).since(before)
     const seconds = (systemClock.monotonicMs() - startedMs) / 1000

@@ -1,5 +1,5 @@
 /** Values that look like the JSON of applications, which compresses to about a third. */
-import { cryptoChance, seededChance } from '../../base/prng.ts'
+import { cryptoRandom, seededRandom } from '../../base/prng.ts'
 
 const words = [
   'order',
@@ -19,12 +19,12 @@ const words = [
   'null'
 ]
 
-const chance = seededChance(cryptoChance.uint32())
+const rng = seededRandom(cryptoRandom.uint32())
 
 export function sampleText (bytes: number): string {
   let text = '{'
   while (text.length < bytes) {
-    const random = chance.uint32()
+    const random = rng.uint32()
     text += `"${words[random % words.length]}":${random},`
   }
   return text.slice(0, bytes)

@@ -6,7 +6,7 @@ import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { labelOf, nameOf, planAsJson, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printLine, say } from '../terminal/output.ts'
+import { printLine, printResult } from '../terminal/output.ts'
 import { type Move, planAdd, type PlanBroker, planDrain, PlanError } from './reassignment-plan.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
@@ -43,7 +43,7 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   const status = await admin.status()
   const broker = findBroker(status, name, flags)
   const label = nameOf(broker.nodeId, status.brokers)
-  if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.refused)
+  if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
   const moves = planAdd(await presentPlaces(admin), usable(status, broker.nodeId), broker.nodeId)
   announce(
     moves,
@@ -54,7 +54,7 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   )
   if (flags.dryRun === true) return
   if (broker.draining) await admin.drain(broker.nodeId, false)
-  await carryOut(session, admin, moves, flags)
+  await execute(session, admin, moves, flags)
 }
 
 /** The controller empties the broker a few partitions at a time, whether or not somebody waits, and keeps new ones from it. */
@@ -65,7 +65,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
   const label = nameOf(nodeId, status.brokers)
   if (flags.undo === true) {
     await admin.drain(nodeId, false)
-    say(flags, `broker ${label} takes partitions again`)
+    printResult(flags, `broker ${label} takes partitions again`)
     return
   }
   const moves = feasible(
@@ -82,7 +82,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
   if (flags.dryRun === true) return
   const left = await admin.drain(nodeId, true)
   if (flags.wait !== true) {
-    say(
+    printResult(
       flags,
       left === 0
         ? `broker ${label} is empty`
@@ -95,7 +95,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     timeoutMs: cluster.timeoutMs,
     brokers: config.brokerAddrs
   })
-  say(
+  printResult(
     flags,
     `broker ${label} is empty: it can be stopped, and taken off with: ${
       commandLine(`cluster remove ${wordFor(nodeId, status)}`, config.brokerAddrs)
@@ -116,7 +116,7 @@ export async function movePartition (
   }
   if (flags.cancel === true) {
     await admin.reassign([{ topic, partition, replicas: null }])
-    say(flags, `${topic}/${partition} goes back to where it was`)
+    printResult(flags, `${topic}/${partition} goes back to where it was`)
     return
   }
   const status = await admin.status()
@@ -128,7 +128,7 @@ export async function movePartition (
     flags,
     moves.length === 0 ? `${topic}/${partition} is on ${replicas.join(' ')} already` : `${topic}/${partition} moves`
   )
-  if (flags.dryRun !== true) await carryOut(session, admin, moves, flags, true)
+  if (flags.dryRun !== true) await execute(session, admin, moves, flags, true)
 }
 
 /** Makes a replica the preferred leader, so that the balancing of leaders lets it lead on, and has it elected. */
@@ -150,7 +150,7 @@ export async function transferLeader (
       `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
         commandLine(`cluster move ${topic} ${partition} --to …`, config.brokerAddrs)
       }`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
   if (replicas[0] !== nodeId) {
@@ -162,10 +162,10 @@ export async function transferLeader (
     if (!(error instanceof BrokerError) || error.code !== 'PREFERRED_LEADER_NOT_AVAILABLE') throw error
     throw new CliError(
       `broker ${label} cannot lead ${topic}/${partition} now: it is down, or not in sync; it will lead when it is`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
-  say(
+  printResult(
     flags,
     leader === nodeId
       ? `broker ${label} leads ${topic}/${partition} already`
@@ -178,7 +178,7 @@ export async function removeBroker ({ cluster }: Session, flags: ClusterFlags, n
   const status = await admin.status()
   const { nodeId } = findBroker(status, name, flags)
   await admin.unregister(nodeId)
-  say(flags, `removed broker ${nameOf(nodeId, status.brokers)}`)
+  printResult(flags, `removed broker ${nameOf(nodeId, status.brokers)}`)
 }
 
 /** The controller raises the level without being asked when all brokers are upgraded: this tells whether it has, or which broker is in the way. */
@@ -210,7 +210,7 @@ function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], .
   try {
     return plan(...input)
   } catch (error) {
-    throw error instanceof PlanError ? new CliError(error.message, exitCode.refused) : error
+    throw error instanceof PlanError ? new CliError(error.message, exitCode.rejected) : error
   }
 }
 
@@ -221,7 +221,7 @@ function announce (moves: readonly Move[], flags: ClusterFlags, headline: string
   if (moves.length > 0) console.log(planAsText(moves))
 }
 
-async function carryOut (
+async function execute (
   { cluster, config }: Session,
   admin: ClusterAdmin,
   moves: readonly Move[],
@@ -231,7 +231,7 @@ async function carryOut (
   if (moves.length === 0) return
   await admin.reassign(moves, resizes)
   if (flags.wait !== true) {
-    return say(flags, `they are on their way; see ${commandLine('cluster status', config.brokerAddrs)}`)
+    return printResult(flags, `they are on their way; see ${commandLine('cluster status', config.brokerAddrs)}`)
   }
   const wanted = new Set(moves.map(labelOf))
   await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, {
@@ -239,7 +239,7 @@ async function carryOut (
     timeoutMs: cluster.timeoutMs,
     brokers: config.brokerAddrs
   }, moves.length)
-  say(flags, `moved ${plural(moves.length, 'partition')}`)
+  printResult(flags, `moved ${plural(moves.length, 'partition')}`)
 }
 
 /** Finds a broker by its number or its `node_id`. @throws CliError  there is none, or one has it as number and another as name */

@@ -68,7 +68,7 @@ export function statusAsText (
         nodeId === controllerId ? 'leader' : part,
         endOffset < 0 ? '' : endOffset,
         withLag(member, status).lag ?? '',
-        nodeId === controllerId ? '' : heard(silentMs)
+        nodeId === controllerId ? '' : lastContactText(silentMs)
       ])
     }
   }
@@ -129,7 +129,7 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
       replicas,
       leaders,
       behind,
-      heard(silentMs)
+      lastContactText(silentMs)
     ])
   }
   return table.toString()
@@ -167,7 +167,7 @@ function withLag<Member extends { readonly endOffset: number }> (
   return { ...member, lag: member.endOffset < 0 ? null : end - member.endOffset }
 }
 
-function heard (silentMs: number): string {
+function lastContactText (silentMs: number): string {
   if (silentMs < 0) return 'never'
   return silentMs < 1000
     ? 'now'

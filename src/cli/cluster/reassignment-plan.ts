@@ -35,7 +35,7 @@ export function planAdd (assignments: readonly Assignment[], brokers: readonly P
   const waiting = new Set(assignments.filter(({ replicas }) => !replicas.includes(added)))
   const share = Math.floor(loads.total / brokers.length)
   while (loads.replicas(added) < share) {
-    const best = bestGift(waiting, loads, added)
+    const best = bestTransfer(waiting, loads, added)
     if (best === undefined) break
     waiting.delete(best.assignment)
     loads.move(best.assignment.replicas, best.from, added)
@@ -44,15 +44,15 @@ export function planAdd (assignments: readonly Assignment[], brokers: readonly P
   return moves
 }
 
-interface Gift {
+interface Transfer {
   readonly assignment: Assignment
   readonly from: number
 }
 
 /** The replica that helps most: of the broker that holds most, and one that leads while the new broker leads little. */
-function bestGift (waiting: Iterable<Assignment>, loads: Loads, added: number): Gift | undefined {
+function bestTransfer (waiting: Iterable<Assignment>, loads: Loads, added: number): Transfer | undefined {
   const wantsLeaders = loads.leaders(added) < loads.leaderShare
-  let best: Gift | undefined
+  let best: Transfer | undefined
   let bestRank: readonly number[] = []
   for (const assignment of waiting) {
     for (const [place, from] of assignment.replicas.entries()) {

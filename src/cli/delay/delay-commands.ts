@@ -9,12 +9,12 @@ import { parseMessageId } from '../../client/delayed/message-id.ts'
 import { clientOn } from '../../client/open-client.ts'
 import type { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { lifeOf } from './delay-timeline.ts'
+import { timelineOf } from './delay-timeline.ts'
 import { messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { parseMoment, parseSpan, refuse } from '../terminal/times.ts'
+import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DelayFlags extends ClientFlags {
@@ -32,7 +32,7 @@ interface Opened {
   readonly router: TopicRouter
 }
 
-const usualCount = 100
+const defaultCount = 100
 
 /** A cluster that does not answer at all is told at once, rather than after all retries. */
 async function open ({ cluster }: Session): Promise<Opened> {
@@ -55,7 +55,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const number = level === undefined
     ? undefined
     : delayLevels.findIndex((name, index) => level === name || level === String(index + 1)) + 1
-  if (number === 0) refuse('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
+  if (number === 0) reject('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
   const afterMs = after === undefined ? undefined : parseSpan('--after', after)
   const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(headerOf)) }
@@ -75,7 +75,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
 
 function headerOf (text: string): [name: string, value: string] {
   const at = text.indexOf('=')
-  return at < 1 ? refuse('--header', text, 'NAME=VALUE') : [text.slice(0, at), text.slice(at + 1)]
+  return at < 1 ? reject('--header', text, 'NAME=VALUE') : [text.slice(0, at), text.slice(at + 1)]
 }
 
 export async function queryDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
@@ -107,7 +107,7 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
   const topic = requireTopic(session.config)
   const from = flags.from === undefined ? undefined : parseMoment('--from', flags.from)
   const until = flags.until === undefined ? undefined : parseMoment('--until', flags.until)
-  const count = session.config.count < 0 ? usualCount : session.config.count
+  const count = session.config.count < 0 ? defaultCount : session.config.count
   const { producer } = await open(session)
   const found: DelayedMessage[] = []
   let isMore = false
@@ -163,7 +163,7 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
   const { producer } = await open(session)
   for (const name of names) {
     const message = await producer.query(name)
-    const life = await lifeOf(session.cluster, message, systemClock.wallMs())
+    const life = await timelineOf(session.cluster, message, systemClock.wallMs())
     if (flags.json === true) printJson({ ...message, life })
     else {
       for (const line of [messageAsText(message, systemClock.wallMs()), ...life.map(line => `  ${line}`)]) {
@@ -212,7 +212,7 @@ function showChanged (
       `${plural(left.length, 'message')} cannot be ${wanted === 'waiting' ? 'rescheduled' : wanted}: ${
         left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')
       }`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
 }

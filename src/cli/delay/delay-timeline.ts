@@ -12,7 +12,7 @@ const lateMsMin = 1000
 const createdHeader = 'ringmq-created-at'
 
 /** Returns a line for each thing that is known, besides the message's state. */
-export async function lifeOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
+export async function timelineOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
   const { id, topic: name, state, due, deliveredOffset } = message
   if (id === null) return ['an own id finds its message only while that waits: the id that the producer got tells more']
   const { topicPrefix, partition, offset } = parseMessageId(id)!
@@ -43,7 +43,7 @@ export async function lifeOf (cluster: Cluster, message: DelayedMessage, nowMs: 
     } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
   } else if (state === 'unknown') {
     if (offset >= end) lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
-    else lines.push(...await strangerAt(cluster, topic, partition, offset, start))
+    else lines.push(...await otherMessageAt(cluster, topic, partition, offset, start))
   }
   return lines
 }
@@ -62,7 +62,7 @@ async function deliveryOf (cluster: Cluster, topic: TopicInfo, partition: number
     ]
 }
 
-async function strangerAt (
+async function otherMessageAt (
   cluster: Cluster,
   topic: TopicInfo,
   partition: number,

@@ -19,7 +19,7 @@ export interface DlqFlags extends ClientFlags {
   readonly all?: boolean
 }
 
-const usualCount = 100
+const defaultCount = 100
 
 export async function listDeadLetters (session: Session, flags: DlqFlags): Promise<void> {
   const { json, key, error, topic, group } = flags
@@ -47,7 +47,7 @@ async function listLetters (
   names: RetryNames,
   { json, key, error }: DlqFlags
 ): Promise<void> {
-  const count = config.count < 0 ? usualCount : config.count
+  const count = config.count < 0 ? defaultCount : config.count
   const isChosen = choiceOf({ key, error })
   const letters: DeadLetter[] = []
   let isMore = false

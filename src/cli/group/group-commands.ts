@@ -18,7 +18,7 @@ import {
   type TargetFlags,
   type TopicChoice
 } from './offset-reset.ts'
-import { printJson, printLine, printNote, say } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
@@ -96,7 +96,7 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const admin = new GroupAdmin(cluster)
   const group = await admin.find(name)
   if (group === undefined && choices === undefined) await findGroup(session, admin, name)
-  if (group !== undefined) refuseMembers(session, group, 'set offsets')
+  if (group !== undefined) requireNoMembers(session, group, 'set offsets')
   const committed = await admin.offsets(name)
   const partitions = await retrying(
     cluster.timeoutMs,
@@ -119,7 +119,7 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   if (group === undefined && offsets.length > 0) {
     printNote(`note: there ${execute ? 'was' : 'is'} no group ${name} yet; it begins with these offsets`)
   }
-  say(
+  printResult(
     flags,
     execute
       ? `set ${plural(offsets.length, 'offset')} of group ${name}`
@@ -189,10 +189,10 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
   const choices = flags.topic?.map(parseTopic)
   const admin = new GroupAdmin(session.cluster)
   const group = await findGroup(session, admin, name)
-  if (choices !== undefined) return say(flags, await deleteOffsets(session, admin, name, choices))
-  refuseMembers(session, group, 'delete it')
+  if (choices !== undefined) return printResult(flags, await deleteOffsets(session, admin, name, choices))
+  requireNoMembers(session, group, 'delete it')
   await withoutMembers(session, name, 'delete it', () => admin.delete(name))
-  say(flags, `deleted group ${name}`)
+  printResult(flags, `deleted group ${name}`)
 }
 
 /** Members may be there as long as they do not read the topics. Returns what was done. */
@@ -221,7 +221,7 @@ async function deleteOffsets (
     if (code === 'GROUP_SUBSCRIBED_TO_TOPIC') {
       throw new CliError(
         `members of group ${name} read ${topics}; ${stopFirst(session, name, 'delete these offsets')}`,
-        exitCode.refused
+        exitCode.rejected
       )
     }
     if (code === 'UNKNOWN_TOPIC_OR_PARTITION') {
@@ -255,7 +255,7 @@ async function findGroup ({ config }: Session, admin: GroupAdmin, name: string):
   )
 }
 
-function refuseMembers (session: Session, { id, state, members }: Group, purpose: string): void {
+function requireNoMembers (session: Session, { id, state, members }: Group, purpose: string): void {
   if (state === 'Empty') return
   const clients = [...new Set(members?.map(({ clientId, host }) => `${clientId} on ${host}`))]
   const listed = clients.length === 0 ? '' : ` (${clients.slice(0, 3).join(', ')}${clients.length > 3 ? ', …' : ''})`
@@ -263,7 +263,7 @@ function refuseMembers (session: Session, { id, state, members }: Group, purpose
     `group ${id} has ${members === undefined ? 'members' : plural(members.length, 'member')}${listed}; ${
       stopFirst(session, id, purpose)
     }`,
-    exitCode.refused
+    exitCode.rejected
   )
 }
 
@@ -294,7 +294,7 @@ async function withoutMembers (
     if (!(error instanceof BrokerError) || !memberErrors.includes(error.code)) throw error
     throw new CliError(
       `a consumer has joined group ${name} meanwhile; ${stopFirst(session, name, purpose)}`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
 }

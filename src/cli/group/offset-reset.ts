@@ -1,7 +1,7 @@
 /** group reset-offsets: where a group is to go on reading, as the flags say it, and what that means for each partition. */
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { parseMoment, parseSpan, refuse } from '../terminal/times.ts'
+import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 
 export type Target =
   { readonly kind: 'earliest' | 'latest' | 'current' } |
@@ -55,7 +55,7 @@ export function parseTarget (flags: TargetFlags, nowMs: number): Target {
 }
 
 function wholeNumber (flag: string, text: string, pattern: RegExp, allowed: string): number {
-  return pattern.test(text) ? Number(text) : refuse(flag, text, allowed)
+  return pattern.test(text) ? Number(text) : reject(flag, text, allowed)
 }
 
 export interface TopicChoice {
@@ -67,7 +67,7 @@ export interface TopicChoice {
 /** Reads `TOPIC` or `TOPIC:0,1,2`. */
 export function parseTopic (text: string): TopicChoice {
   const [, topic, , list] = /^([^:]+)(:(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ??
-    refuse('--topic', text, 'TOPIC, or TOPIC:0,1,2 for some of its partitions')
+    reject('--topic', text, 'TOPIC, or TOPIC:0,1,2 for some of its partitions')
   return { topic: topic!, partitions: list === undefined ? undefined : [...new Set(list.split(',').map(Number))] }
 }
 

@@ -17,10 +17,10 @@ export interface HalfFlags extends ClientFlags {
   readonly all?: boolean
 }
 
-const usualCount = 100
+const defaultCount = 100
 
 export async function listHalfMessages ({ cluster, config }: Session, { all = false, json }: HalfFlags): Promise<void> {
-  const count = config.count < 0 ? usualCount : config.count
+  const count = config.count < 0 ? defaultCount : config.count
   const topics = config.topic === ''
     ? await cluster.userTopics()
     : await cluster.topics([config.topic])
@@ -86,7 +86,7 @@ export async function decideHalfMessages (
       `${plural(left.length, 'message')} cannot be ${decision === 'commit' ? 'committed' : 'rolled back'}: ${
         lines(left).join('; ')
       }`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
 }

@@ -1,7 +1,7 @@
 /** What users say to the jobs commands: flags, tubes, ids, tokens and durations, checked before a broker is asked. */
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { parseSpan, refuse } from '../terminal/times.ts'
+import { parseSpan, reject } from '../terminal/times.ts'
 
 export interface JobsFlags extends ClientFlags {
   readonly whole?: boolean
@@ -33,7 +33,7 @@ export function checkTubes (names: readonly string[]): void {
 }
 
 export function checkOwnId (text: string): string {
-  return hasBytes(text, ownIdBytesMax) ? text : refuse('--own-id', text, `a text of 1 to ${ownIdBytesMax} bytes`)
+  return hasBytes(text, ownIdBytesMax) ? text : reject('--own-id', text, `a text of 1 to ${ownIdBytesMax} bytes`)
 }
 
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax
@@ -41,7 +41,7 @@ const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buf
 export function parsePriority (text: string): number {
   return /^\d{1,10}$/.test(text) && Number(text) <= priorityMax
     ? Number(text)
-    : refuse('--priority', text, `a whole number from 0 to ${priorityMax}`)
+    : reject('--priority', text, `a whole number from 0 to ${priorityMax}`)
 }
 
 /** Milliseconds, up to ten years. */
@@ -49,7 +49,7 @@ export function parseJobSpan (flag: string, text: string, minMs = 0): number {
   const ms = parseSpan(flag, text)
   return ms >= minMs && ms <= spanMaxMs
     ? ms
-    : refuse(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to 3650d`)
+    : reject(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to 3650d`)
 }
 
 export const isJobId = (text: string): boolean => /^[1-9]\d{0,14}$/.test(text)
@@ -66,5 +66,5 @@ export function parseToken (text: string | undefined): number {
   const token = Number(text)
   return /^\d{1,16}$/.test(text) && token > 0 && Number.isSafeInteger(token)
     ? token
-    : refuse('--token', text, 'the number that `jobs reserve --then keep` told')
+    : reject('--token', text, 'the number that `jobs reserve --then keep` told')
 }

@@ -8,10 +8,10 @@ import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseTo
 import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { refuse, spanAsText } from '../terminal/times.ts'
+import { reject, spanAsText } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
-const usualCount = 20
+const defaultCount = 20
 /** Of one state; no answer has more. */
 const countMax = 1000
 /** That are changed at once. */
@@ -34,10 +34,10 @@ export async function countJobs (
 
 async function findTube (client: JobClient, brokers: readonly string[], name: string): Promise<TubeCounts> {
   const [tube] = await client.tubes(name)
-  return tube ?? await refuseTube(client, brokers, name)
+  return tube ?? await throwUnknownTube(client, brokers, name)
 }
 
-async function refuseTube (client: JobClient, brokers: readonly string[], name: string): Promise<never> {
+async function throwUnknownTube (client: JobClient, brokers: readonly string[], name: string): Promise<never> {
   const others = (await client.tubes()).map(({ name }) => name)
   throw new CliError(
     `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', brokers)}`,
@@ -48,11 +48,11 @@ async function refuseTube (client: JobClient, brokers: readonly string[], name: 
 export async function peekJobs ({ cluster, config }: Session, { state, json }: JobsFlags, name: string): Promise<void> {
   const wanted = states.filter(known => state === undefined || known === state.toLowerCase())
   checkTubes([name])
-  if (wanted.length === 0) refuse('--state', state!, 'ready, delayed, reserved or buried')
+  if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved or buried')
   const client = new JobClient(cluster)
   // A tube may have a number as its name; with a state it is meant.
   if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), json)
-  const count = config.count < 0 ? usualCount : config.count
+  const count = config.count < 0 ? defaultCount : config.count
   const [tube] = await client.tubes(name)
   const found: SeenJob[] = []
   let left = 0
@@ -125,13 +125,13 @@ export async function finishJobs (
   const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
-  const answers: Array<{ readonly isDone: boolean }> = []
+  const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
-    answers.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
+    responses.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
   }
-  const done = ids.filter((_id, i) => answers[i]!.isDone)
-  const left = ids.filter((_id, i) => !answers[i]!.isDone)
-  if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: answers[i]!.isDone })))
+  const done = ids.filter((_id, i) => responses[i]!.isDone)
+  const left = ids.filter((_id, i) => !responses[i]!.isDone)
+  if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: responses[i]!.isDone })))
   else for (const id of done) printLine(`job ${id} was ${past}`)
   if (left.length === 0) return
   const reasons = await Promise.all(
@@ -139,7 +139,7 @@ export async function finishJobs (
   )
   throw new CliError(
     `${plural(left.length, 'job')} cannot be ${past}: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`,
-    exitCode.refused
+    exitCode.rejected
   )
 }
 
@@ -160,7 +160,7 @@ export async function pauseTube (
   checkTubes([name])
   const pauseMs = parseJobSpan('duration', duration)
   const client = new JobClient(cluster)
-  if (!await client.pause(name, pauseMs)) await refuseTube(client, config.brokerAddrs, name)
+  if (!await client.pause(name, pauseMs)) await throwUnknownTube(client, config.brokerAddrs, name)
   if (json === true) printJson({ tube: name, pauseLeftMs: pauseMs })
   else if (pauseMs === 0) printLine(`tube ${name} is not paused`)
   else {

@@ -16,8 +16,8 @@ import { plural } from '../terminal/table.ts'
 const batchJobsMax = 1000
 /** No broker takes larger jobs. */
 const bodyBytesMax = 16 * 2 ** 20
-const usualPriority = 1024
-const usualTtrMs = 60_000
+const defaultPriority = 1024
+const defaultTtrMs = 60_000
 
 export async function putJobs (
   { cluster, config }: Session,
@@ -58,8 +58,8 @@ export async function putJobs (
     const { text, code } = stop.code === undefined
       ? describeFailure(error, placeOf(config))
       : { text: 'stopped', code: stop.code }
-    const isRefused = error instanceof RingMQError && !error.canRetry
-    throw new CliError(`${text}; ${describeStored(count, isRefused ? 0 : open)}`, code)
+    const isRejected = error instanceof RingMQError && !error.canRetry
+    throw new CliError(`${text}; ${describeStored(count, isRejected ? 0 : open)}`, code)
   } finally {
     stop.release()
   }
@@ -75,9 +75,9 @@ function shapeOf (tube: string, { priority, delay, ttr, ownId }: JobsFlags): Omi
   checkTubes([tube])
   return {
     tube,
-    priority: priority === undefined ? usualPriority : parsePriority(priority),
+    priority: priority === undefined ? defaultPriority : parsePriority(priority),
     delayMs: delay === undefined ? 0 : parseJobSpan('--delay', delay),
-    ttrMs: ttr === undefined ? usualTtrMs : parseJobSpan('--ttr', ttr, 1),
+    ttrMs: ttr === undefined ? defaultTtrMs : parseJobSpan('--ttr', ttr, 1),
     uniqueId: ownId === undefined ? undefined : checkOwnId(ownId)
   }
 }

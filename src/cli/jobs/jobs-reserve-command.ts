@@ -1,5 +1,5 @@
 /** jobs reserve: takes jobs as a worker does, prints them, and says what becomes of them. */
-import { cryptoChance, uint53 } from '../../base/prng.ts'
+import { cryptoRandom, uint53 } from '../../base/prng.ts'
 import { type ClaimedJob, JobClient } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -7,7 +7,7 @@ import { checkTubes, type JobsFlags, parseJobSpan } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
-import { refuse, spanAsText } from '../terminal/times.ts'
+import { reject, spanAsText } from '../terminal/times.ts'
 import { commandLine } from '../command-line.ts'
 
 /** What becomes of a job that is printed. */
@@ -23,7 +23,7 @@ export async function reserveJobs (
 ): Promise<void> {
   checkTubes(tubes)
   const { then = 'delete', waitTimeout, json = false } = flags
-  if (!Object.hasOwn(outcomes, then)) refuse('--then', then, Object.keys(outcomes).join(', '))
+  if (!Object.hasOwn(outcomes, then)) reject('--then', then, Object.keys(outcomes).join(', '))
   const to = outcomes[then as keyof typeof outcomes]
   const countMax = config.count < 0 ? 1 : config.count
   if (to === 'ready' && countMax > 1) {
@@ -76,7 +76,7 @@ export async function reserveJobs (
 }
 
 /** From 1 to 2^53 - 1. */
-const newToken = (): number => Math.max(1, uint53(cryptoChance))
+const newToken = (): number => Math.max(1, uint53(cryptoRandom))
 
 /** @returns false: the output is closed, or the command is to stop before somebody has read it */
 async function print (
@@ -104,8 +104,8 @@ async function finish (
   token: number,
   to: 'deleted' | 'buried' | 'ready'
 ): Promise<void> {
-  const answers = await client.finish(jobs.map(({ id }) => ({ id, token, to })))
-  const late = jobs.filter((_job, i) => !answers[i]!.isDone).map(({ id }) => id)
+  const responses = await client.finish(jobs.map(({ id }) => ({ id, token, to })))
+  const late = jobs.filter((_job, i) => !responses[i]!.isDone).map(({ id }) => id)
   if (late.length > 0) {
     throw new CliError(
       `the time to run was over before the output was read; other workers can get the same jobs: ${late.join(' ')}`,

@@ -32,7 +32,7 @@ const kinds: Readonly<Record<number, string>> = {
   [ControlType.deliver]: 'pending-deliver',
   [ControlType.change]: 'pending-change',
   [ControlType.end]: 'pending-end',
-  [ControlType.carried]: 'pending-carried'
+  [ControlType.relocated]: 'pending-carried'
 }
 
 export interface BatchShape {

@@ -6,7 +6,7 @@ import { type LogPoint, readCheckpoint } from '../../log/checkpoint.ts'
 import { offsetOfName, segmentPath } from '../../log/segment.ts'
 import { LogReport, type ReportFlags } from './log-report.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { say } from '../terminal/output.ts'
+import { printResult } from '../terminal/output.ts'
 import { type SegmentFile, walkSegment } from './segment-walk.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { plural } from '../terminal/table.ts'
@@ -38,7 +38,7 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
     report.damage(`the file that begins with offset ${durable.segmentBase} is missing`)
   }
   await report.flush()
-  say(flags, report.summary)
+  printResult(flags, report.summary)
   if (report.damages > 0) {
     throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
   }

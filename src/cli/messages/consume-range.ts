@@ -9,7 +9,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { newestStarts } from './newest-messages.ts'
 import { printNote } from '../terminal/output.ts'
 import { chosenPartitions, offsetsFrom, parsePlace } from './positions.ts'
-import { parseMoment, refuse } from '../terminal/times.ts'
+import { parseMoment, reject } from '../terminal/times.ts'
 
 export interface ConsumeFlags extends ClientFlags {
   readonly from?: string
@@ -90,7 +90,7 @@ function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolat
   if (isolation === undefined) return committed ? 'read-committed' : 'read-uncommitted'
   // Kafka's own settings have an underscore.
   const level = isolation.replace('_', '-')
-  if (!Object.hasOwn(isolationLevels, level)) refuse('--isolation', isolation, Object.keys(isolationLevels).join(', '))
+  if (!Object.hasOwn(isolationLevels, level)) reject('--isolation', isolation, Object.keys(isolationLevels).join(', '))
   if (committed && level !== 'read-committed') {
     throw new CliError(`--committed and --isolation ${isolation} exclude each other`, exitCode.usage)
   }
@@ -122,7 +122,7 @@ async function cutAt (
 function startOf (partition: number, text: string, { start, end }: OffsetRange): number {
   if (text === '-1' || text === 'earliest') return start
   if (text === 'latest') return end
-  if (!/^\d{1,15}$/.test(text)) refuse('--offset', text, 'a number from 0, earliest, latest')
+  if (!/^\d{1,15}$/.test(text)) reject('--offset', text, 'a number from 0, earliest, latest')
   const offset = Number(text)
   if (offset < start || offset > end) {
     throw new CliError(

@@ -3,7 +3,7 @@ import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../../client/cluster/cluster.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { parseMoment, refuse } from '../terminal/times.ts'
+import { parseMoment, reject } from '../terminal/times.ts'
 
 export type Place =
   { readonly kind: 'earliest' | 'latest' } |
@@ -28,7 +28,7 @@ export function parsePlace (flag: string, text: string, allowed = anyPlace): Pla
   if (count !== undefined && count <= newestMax) return { kind: 'newest', count }
   return count === undefined
     ? { kind: 'time', ms: Math.max(0, parseMoment(flag, text, allowed)) }
-    : refuse(flag, text, allowed)
+    : reject(flag, text, allowed)
 }
 
 /** The one that the user has named, or all for -1. @throws CliError */

@@ -93,24 +93,24 @@ function describe (
   return {
     text:
       `${what} is too long: it has ${error.bytes} bytes, and topic ${config.topic} takes batches of at most ${bytesMax} bytes (max.message.bytes)`,
-    code: exitCode.refused
+    code: exitCode.rejected
   }
 }
 
 /** Says how many messages the topic holds, and which lines of the input they are if that is certain. */
 function describeStored (
-  { acks, acknowledged, unsure, partitionsUsed }: TopicWriter,
+  { acks, acknowledged, unknownOutcomes, partitionsUsed }: TopicWriter,
   offered: number,
   isLines: boolean
 ): string {
   const done = acks === 0 ? 'sent' : 'stored'
-  if (acknowledged + unsure === 0) return `no message is ${done}`
+  if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
   // Order is kept within a partition only.
   const areFirst = isLines && acknowledged > 0 && (partitionsUsed === 1 || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
     areFirst ? ` (lines 1 to ${acknowledged})` : ''
   }` +
-    (unsure === 0 ? '' : `, and perhaps up to ${unsure} more, which the broker did not answer for`)
+    (unknownOutcomes === 0 ? '' : `, and perhaps up to ${unknownOutcomes} more, which the broker did not answer for`)
 }
 
 async function sendText (value: Buffer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
@@ -168,7 +168,7 @@ class Sender {
   }
 
   async waitAndOffer (value: Uint8Array): Promise<void> {
-    do await this.#writer.room()
+    do await this.#writer.waitForCapacity()
     while (!this.offer(value))
     this.nowMs = systemClock.wallMs()
   }

@@ -1,6 +1,6 @@
 /** What a stored batch holds: its records as text that cannot be taken for anything else, or as JSON. */
 import { isUtf8 } from 'node:buffer'
-import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { printable } from '../../base/text/printable.ts'
 import { messagesIn, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { controlRecordOf } from '../../record/control-record.ts'
@@ -62,7 +62,7 @@ function controlOf (batch: Uint8Array): object {
 function bytesAsText (bytes: Uint8Array | null): string {
   if (bytes === null) return 'null'
   if (isUtf8(bytes)) return printable(JSON.stringify(Buffer.from(bytes).toString('utf8')))
-  const entry = decodeForeign(bytes)
+  const entry = decodeUntrusted(bytes)
   return typeof entry === 'object' && entry !== null
     ? printable(JSON.stringify(entry))
     : `base64 ${Buffer.from(bytes).toString('base64')}`

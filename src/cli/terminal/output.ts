@@ -31,7 +31,7 @@ export function messageAsJson ({ offset, timestamp, key, value, headers }: Recei
 }
 
 /** Says what a command did. With --json nothing but JSON goes to stdout. */
-export function say ({ json }: { readonly json?: boolean }, text: string): void {
+export function printResult ({ json }: { readonly json?: boolean }, text: string): void {
   if (json === true) printNote(text)
   else printLine(text)
 }

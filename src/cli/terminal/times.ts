@@ -16,7 +16,7 @@ export function parseMoment (flag: string, text: string, allowed = 'a time such 
   const [, day, time = '00:00', zoneHours = '+00', zoneMinutes = '00'] = momentPattern.exec(text.trim()) ?? []
   const iso = `${day}T${time.replace(/^\d:/, '0$&')}${zoneHours}:${zoneMinutes}`
   const ms = day !== undefined && isDay(day) ? Date.parse(iso) : NaN
-  return Number.isNaN(ms) ? refuse(flag, text, allowed) : ms
+  return Number.isNaN(ms) ? reject(flag, text, allowed) : ms
 }
 
 /** `Date.parse` takes 30 February for 2 March. */
@@ -31,11 +31,11 @@ export function parseSpan (flag: string, text: string): number {
   if (warning !== undefined) printNote(`ringmq: ${flag}: ${warning}`)
   // A number alone could be meant in any unit, but 0 is the same in all.
   return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ??
-    refuse(flag, text, 'a duration such as 30m, 1h or PT1H')
+    reject(flag, text, 'a duration such as 30m, 1h or PT1H')
 }
 
 /** What a flag may be, where it is something else. */
-export function refuse (flag: string, text: string, allowed: string): never {
+export function reject (flag: string, text: string, allowed: string): never {
   throw new CliError(`${flag}: ${JSON.stringify(text)} is not allowed; allowed: ${allowed}`, exitCode.usage)
 }
 

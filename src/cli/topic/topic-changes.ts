@@ -3,10 +3,10 @@ import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, say } from '../terminal/output.ts'
+import { printJson, printResult } from '../terminal/output.ts'
 import { chosenPartitions, offsetsFrom, parsePlace, type Place } from '../messages/positions.ts'
 import { plural, Table } from '../terminal/table.ts'
-import { refuse } from '../terminal/times.ts'
+import { reject } from '../terminal/times.ts'
 
 export interface TopicFlags extends ClientFlags {
   readonly before?: string
@@ -21,7 +21,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
     throw new CliError('no number given; use --partitions N, which counts the present ones, too', exitCode.usage)
   }
   await addPartitions(cluster, topic, config.partitions)
-  say(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
+  printResult(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
 }
 
 /** From here on an offset that no partition has is probably a time in seconds or milliseconds, and would delete everything. */
@@ -41,7 +41,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
     throw new CliError('say which messages, with --before OFFSET or --before TIME', exitCode.usage)
   }
   const place = parsePlace('--before', before, allowedLimits)
-  if (place.kind === 'earliest' || place.kind === 'newest') refuse('--before', before, allowedLimits)
+  if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)
 
   const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
   if (
@@ -66,7 +66,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
 
   if (json) printJson({ topic: name, executed: !dryRun, partitions: deletions })
   else if (deletions.length > 0) console.log(asText(deletions))
-  say(
+  printResult(
     flags,
     deletions.length === 0
       ? `topic ${name} has no messages before that`

@@ -4,7 +4,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { isOpen, openStates, TransactionAdmin, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, printLine, say } from '../terminal/output.ts'
+import { printJson, printLine, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { countPartitions, transactionAsJson, transactionAsText, transactionsAsText } from './transaction-view.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -69,7 +69,7 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
       `${id} has no open transaction; the last one ${
         state === 'CompleteCommit' ? 'was committed' : state === 'CompleteAbort' ? 'was aborted' : 'has not begun'
       }`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
   if (state !== 'Ongoing') {
@@ -77,13 +77,16 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
       `the transaction of ${id} was ${state === 'PrepareCommit' ? 'committed' : 'aborted'} already, and ${
         waitsFor(session, transaction)
       }`,
-      exitCode.refused
+      exitCode.rejected
     )
   }
   const left = await admin.abort(transaction)
   const problem = abortProblem(transaction, left)
-  if (problem !== undefined) throw new CliError(`the transaction of ${id} ${problem}`, exitCode.refused)
-  say(flags, `aborted the transaction of ${id}${left?.state === 'PrepareAbort' ? `; ${waitsFor(session, left)}` : ''}`)
+  if (problem !== undefined) throw new CliError(`the transaction of ${id} ${problem}`, exitCode.rejected)
+  printResult(
+    flags,
+    `aborted the transaction of ${id}${left?.state === 'PrepareAbort' ? `; ${waitsFor(session, left)}` : ''}`
+  )
 }
 
 /**

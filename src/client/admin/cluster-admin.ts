@@ -56,12 +56,12 @@ export class ClusterAdmin {
   }
 
   async status (): Promise<ClusterStatus> {
-    return await this.#ask(clusterStatus, 0, {})
+    return await this.#request(clusterStatus, 0, {})
   }
 
   /** All partitions that are on their way. */
   async moving (): Promise<Moving[]> {
-    const { topics } = await this.#ask(listPartitionReassignments, 0, {
+    const { topics } = await this.#request(listPartitionReassignments, 0, {
       timeoutMs: this.#cluster.timeoutMs,
       topics: null
     })
@@ -106,37 +106,37 @@ export class ClusterAdmin {
           name,
           partitions: partitions.map(({ partition, replicas }) => ({ index: partition, replicas }))
         }))
-      const answer = await this.#ask(alterPartitionReassignments, 1, {
+      const response = await this.#request(alterPartitionReassignments, 1, {
         timeoutMs: this.#cluster.timeoutMs,
         allowReplicationFactorChange: resizes,
         topics
       })
-      refuse(answer.topics, new Set())
+      reject(response.topics, new Set())
     }
   }
 
   /** Resolves when the partition is led by the first of its replicas. @throws BrokerError  when that one cannot lead now */
   async electPreferred ({ topic, partition }: InTopic): Promise<void> {
-    const answer = await this.#ask(electLeaders, 2, {
+    const response = await this.#request(electLeaders, 2, {
       electionType: 0,
       topics: [{ name: topic, partitions: [partition] }],
       timeoutMs: this.#cluster.timeoutMs
     })
-    refuse(answer.topics, new Set([ErrorCode.ELECTION_NOT_NEEDED]))
+    reject(response.topics, new Set([ErrorCode.ELECTION_NOT_NEEDED]))
   }
 
   /** Begins to empty a broker, or lets it take partitions again. @returns replicas that it still holds */
   async drain (brokerId: number, drain: boolean): Promise<number> {
-    return (await this.#ask(drainBroker, 0, { brokerId, drain })).replicasLeft
+    return (await this.#request(drainBroker, 0, { brokerId, drain })).replicasLeft
   }
 
   async unregister (brokerId: number): Promise<void> {
-    await this.#ask(unregisterBroker, 0, { brokerId })
+    await this.#request(unregisterBroker, 0, { brokerId })
   }
 
   /** Raises the feature level, for good. @throws BrokerError  which names a broker that cannot work at it */
   async raiseLevel (level: number, validateOnly: boolean): Promise<void> {
-    await this.#ask(updateFeatures, 2, {
+    await this.#request(updateFeatures, 2, {
       timeoutMs: this.#cluster.timeoutMs,
       features: [{ name: levelFeature, maxVersionLevel: level }],
       validateOnly
@@ -144,14 +144,14 @@ export class ClusterAdmin {
   }
 
   /** Asks any broker; again while there is no controller. @throws BrokerError  for an error of the whole answer */
-  async #ask<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+  async #request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
     return await retrying(this.#cluster.timeoutMs, async () => {
-      const answer = await (await this.#cluster.any()).ask(api, version, request) as ResponseToRead<A> & {
+      const response = await (await this.#cluster.any()).request(api, version, request) as ResponseToRead<A> & {
         errorCode: number
         errorMessage?: string | null
       }
-      check(answer.errorCode, answer.errorMessage ?? null)
-      return answer
+      check(response.errorCode, response.errorMessage ?? null)
+      return response
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 }
@@ -165,7 +165,7 @@ type Results = ReadonlyArray<
   }
 >
 
-function refuse (topics: Results, allowed: ReadonlySet<number>): void {
+function reject (topics: Results, allowed: ReadonlySet<number>): void {
   for (const { name, partitions } of topics) {
     for (const { index, errorCode, errorMessage } of partitions) {
       if (errorCode !== ErrorCode.NONE && !allowed.has(errorCode)) {

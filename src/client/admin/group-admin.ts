@@ -78,7 +78,7 @@ export class GroupAdmin {
       const found = new Map<string, GroupSummary>()
       for (const coordinator of brokers) {
         const connection = await this.#cluster.to(coordinator.id)
-        const { errorCode, groups } = await connection.ask(listGroups, 5, { typesFilter: ['classic', 'consumer'] })
+        const { errorCode, groups } = await connection.request(listGroups, 5, { typesFilter: ['classic', 'consumer'] })
         check(errorCode)
         const counts = await countMembers(
           connection,
@@ -102,9 +102,9 @@ export class GroupAdmin {
 
   /** Returns undefined if there is no such group. */
   async find (id: string): Promise<Group | undefined> {
-    const found = await this.#askCoordinator(id, async (connection, coordinator) => {
+    const found = await this.#requestCoordinator(id, async (connection, coordinator) => {
       const { errorCode, groupState, protocolData, members } = only(
-        (await connection.ask(describeGroups, 5, { groups: [id] })).groups
+        (await connection.request(describeGroups, 5, { groups: [id] })).groups
       )
       check(errorCode)
       return {
@@ -131,8 +131,8 @@ export class GroupAdmin {
 
   /** All committed offsets, by topic and partition. */
   async offsets (id: string): Promise<GroupOffset[]> {
-    return await this.#askCoordinator(id, async connection => {
-      const { errorCode, topics } = await connection.ask(offsetFetch, 7, { groupId: id, topics: null })
+    return await this.#requestCoordinator(id, async connection => {
+      const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
       check(errorCode)
       return topics.flatMap(({ name, partitions }) =>
         partitions.filter(({ committedOffset }) => committedOffset >= 0).map(
@@ -152,9 +152,9 @@ export class GroupAdmin {
       committedOffset: offset,
       committedMetadata: ''
     }))
-    await this.#askCoordinator(id, async connection => {
-      refuse(
-        (await connection.ask(offsetCommit, 8, {
+    await this.#requestCoordinator(id, async connection => {
+      reject(
+        (await connection.request(offsetCommit, 8, {
           groupId: id,
           generationIdOrMemberEpoch: noGeneration,
           memberId: '',
@@ -167,28 +167,28 @@ export class GroupAdmin {
   /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
   async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
     const topics = byTopic(offsets, ({ partition }) => ({ index: partition }))
-    await this.#askCoordinator(id, async connection => {
-      const answer = await connection.ask(offsetDelete, 0, { groupId: id, topics })
-      check(answer.errorCode)
-      refuse(answer.topics)
+    await this.#requestCoordinator(id, async connection => {
+      const response = await connection.request(offsetDelete, 0, { groupId: id, topics })
+      check(response.errorCode)
+      reject(response.topics)
     })
   }
 
   /** A group that has gone meanwhile counts as deleted. @throws BrokerError  NON_EMPTY_GROUP, if it has members */
   async delete (id: string): Promise<void> {
-    await this.#askCoordinator(id, async connection => {
-      const { errorCode } = only((await connection.ask(deleteGroups, 2, { groupNames: [id] })).results)
+    await this.#requestCoordinator(id, async connection => {
+      const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
       if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode)
     })
   }
 
-  async #askCoordinator<T> (
+  async #requestCoordinator<T> (
     group: string,
-    ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>
+    request: (connection: Connection, coordinator: BrokerInfo) => Promise<T>
   ): Promise<T> {
     return await this.#retrying(async () => {
       const coordinator = await coordinatorOf(this.#cluster, 'group', group)
-      return await ask(await this.#cluster.to(coordinator.id), coordinator)
+      return await request(await this.#cluster.to(coordinator.id), coordinator)
     })
   }
 
@@ -219,7 +219,7 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
   for (let at = 0; at < ids.length; at += groupsAtOnce) {
     for (
       const { errorCode, groupId, members }
-        of (await connection.ask(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
+        of (await connection.request(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
     ) {
       check(errorCode)
       counts.set(groupId, members.length)
@@ -229,12 +229,12 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
 }
 
 /** The answer about the one thing that was asked for. */
-function only<T> (answers: readonly T[]): T {
-  if (answers.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
-  return answers[0]!
+function only<T> (responses: readonly T[]): T {
+  if (responses.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
+  return responses[0]!
 }
 
-function refuse (
+function reject (
   topics: ReadonlyArray<
     {
       readonly name: string

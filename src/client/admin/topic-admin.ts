@@ -8,7 +8,7 @@ import { retrying } from '../deadlines.ts'
 /** @param total  of partitions, with those that are there */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
   await retrying(cluster.timeoutMs, async () => {
-    const { results } = await cluster.askSlow(createPartitions, 3, {
+    const { results } = await cluster.requestSlow(createPartitions, 3, {
       topics: [{ name: topic, count: total, assignments: null }],
       timeoutMs: cluster.timeoutMs,
       validateOnly: false
@@ -31,11 +31,11 @@ export async function deleteBelow (
   await retrying(cluster.timeoutMs, async inTime => {
     const { partitions } = await inTime(cluster.topic(topic))
     const left = [...offsets].filter(([partition]) => !starts.has(partition))
-    for (const [leader, asked] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
-      const wanted = asked.map(([index, offset]) => ({ index, offset }))
+    for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
+      const wanted = requested.map(([index, offset]) => ({ index, offset }))
       const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
-      const answer = await inTime(cluster.askSlow(deleteRecords, 2, request, leader))
-      for (const { index, errorCode, lowWatermark } of answer.topics.flatMap(({ partitions }) => partitions)) {
+      const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
+      for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
         checkTopic(topic, errorCode)
         starts.set(index, lowWatermark)
       }

@@ -61,7 +61,7 @@ export class TransactionAdmin {
       const found = new Map<string, TransactionInfo>()
       for (const coordinator of await this.#cluster.brokers()) {
         const connection = await this.#cluster.to(coordinator.id)
-        const { errorCode, transactions } = await connection.ask(listTransactions, 1, {
+        const { errorCode, transactions } = await connection.request(listTransactions, 1, {
           statesFilter: states,
           producerIdsFilter: []
         })
@@ -69,7 +69,7 @@ export class TransactionAdmin {
         const ids = transactions.map(({ transactionalId }) => transactionalId)
         for (let at = 0; at < ids.length; at += idsAtOnce) {
           const described =
-            (await connection.ask(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) }))
+            (await connection.request(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) }))
               .transactions
           for (const row of described) {
             if (row.errorCode === ErrorCode.NONE) found.set(row.transactionalId, infoOf(row, coordinator))
@@ -82,8 +82,8 @@ export class TransactionAdmin {
 
   /** Returns undefined if there is no such id. */
   async find (id: string): Promise<TransactionInfo | undefined> {
-    return await new Coordinator(this.#cluster, 'transaction', id).ask(async (connection, coordinator) => {
-      const [row] = (await connection.ask(describeTransactions, 0, { transactionalIds: [id] })).transactions
+    return await new Coordinator(this.#cluster, 'transaction', id).request(async (connection, coordinator) => {
+      const [row] = (await connection.request(describeTransactions, 0, { transactionalIds: [id] })).transactions
       if (row === undefined || row.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
       check(row.errorCode)
       return infoOf(row, coordinator)
@@ -118,10 +118,10 @@ export class TransactionAdmin {
           : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
         const first = new Map<number, number>()
         for (const [node, indexes] of Map.groupBy(led, index => topic!.partitions[index]!.leader)) {
-          const answer = await (await this.#cluster.to(node)).ask(describeProducers, 0, {
+          const response = await (await this.#cluster.to(node)).request(describeProducers, 0, {
             topics: [{ name, partitionIndexes: indexes }]
           })
-          for (const { index, errorCode, activeProducers } of answer.topics.flatMap(({ partitions }) => partitions)) {
+          for (const { index, errorCode, activeProducers } of response.topics.flatMap(({ partitions }) => partitions)) {
             check(errorCode)
             first.set(
               index,
@@ -157,8 +157,8 @@ export class TransactionAdmin {
   async abort (
     { id: transactionalId, producerId, producerEpoch, timeoutMs: transactionTimeoutMs }: TransactionInfo
   ): Promise<TransactionInfo | undefined> {
-    await new Coordinator(this.#cluster, 'transaction', transactionalId).ask(async connection => {
-      const { errorCode } = await connection.ask(initProducerId, 4, {
+    await new Coordinator(this.#cluster, 'transaction', transactionalId).request(async connection => {
+      const { errorCode } = await connection.request(initProducerId, 4, {
         transactionalId,
         transactionTimeoutMs,
         producerId,

@@ -15,10 +15,10 @@ export interface RingMQOptions {
   readonly clientId?: string | undefined
 }
 
-const usualPort = 9092
-const usualTimeoutMs = 30_000
+const defaultPort = 9092
+const defaultTimeoutMs = 30_000
 /** Of one answer: a broker that says nothing for so long may hang, while others lead its partitions. */
-const answerMsMax = 10_000
+const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const clientIdBytesMax = 255
 const optionNames = ['brokers', 'timeoutMs', 'clientId'] as const satisfies ReadonlyArray<keyof RingMQOptions>
@@ -29,7 +29,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   const options = portedOptions(given, portedToClient)
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
-  const { brokers, timeoutMs: timeout = usualTimeoutMs, clientId } = options
+  const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId } = options
   const texts = typeof brokers === 'string' ? [brokers] : brokers
   const addresses = Array.isArray(texts) ? texts.flatMap(addressesIn) : []
   if (addresses.length === 0) {
@@ -43,7 +43,12 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   if (clientId !== undefined && !isName) {
     throw invalidArgument('clientId', clientId, `a text of 1 to ${clientIdBytesMax} bytes`)
   }
-  return { brokers: addresses.map(addressOf), timeoutMs, answerMs: Math.min(timeoutMs, answerMsMax), clientId }
+  return {
+    brokers: addresses.map(addressOf),
+    timeoutMs,
+    responseTimeoutMs: Math.min(timeoutMs, responseTimeoutMsMax),
+    clientId
+  }
 }
 
 /**
@@ -56,7 +61,7 @@ const addressesIn = (text: unknown): unknown[] =>
     : [text]
 
 function addressOf (text: unknown): HostPort {
-  const address = typeof text === 'string' ? parseAddress(text) ?? parseAddress(`${text}:${usualPort}`) : undefined
+  const address = typeof text === 'string' ? parseAddress(text) ?? parseAddress(`${text}:${defaultPort}`) : undefined
   if (address === undefined) throw invalidArgument('brokers', text, 'HOST or HOST:PORT, an IPv6 address in brackets')
   return address
 }

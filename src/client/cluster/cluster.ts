@@ -53,7 +53,7 @@ export interface ClusterOptions {
   /** Longest time for a call, with all that is tried again. */
   readonly timeoutMs: number
   /** Longest wait for one answer: then the broker may hang, and another is asked. `timeoutMs` by default. */
-  readonly answerMs?: number
+  readonly responseTimeoutMs?: number
   /** Names the program in each request. */
   readonly clientId?: string | undefined
 }
@@ -64,11 +64,11 @@ const offsetsAtOnce = 1000
 /** Of DescribeConfigs. */
 const topicResource = 2
 /** Kafka's default of max.message.bytes, for a broker that does not tell. */
-const usualMessageBytesMax = 1048588
+const defaultMessageBytesMax = 1048588
 
 export class Cluster {
   readonly timeoutMs: number
-  readonly answerMs: number
+  readonly responseTimeoutMs: number
   readonly clientId: string
   readonly #bootstrap: readonly HostPort[]
   #nodes = new Map<number, HostPort>()
@@ -80,7 +80,7 @@ export class Cluster {
 
   constructor (options: ClusterOptions) {
     this.timeoutMs = options.timeoutMs
-    this.answerMs = options.answerMs ?? options.timeoutMs
+    this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
     this.#bootstrap = options.brokers
   }
@@ -95,11 +95,16 @@ export class Cluster {
     return this.#bootstrap[0]!
   }
 
-  /** The same cluster, by connections of its own. @param answerMsMax  they do not wait longer for an answer */
-  apart (answerMsMax = Infinity): Cluster {
+  /** The same cluster, by connections of its own. @param responseTimeoutMsMax  they do not wait longer for an answer */
+  apart (responseTimeoutMsMax = Infinity): Cluster {
     const { timeoutMs, clientId } = this
     const brokers = [...this.#bootstrap, ...this.#nodes.values()]
-    return new Cluster({ brokers, timeoutMs, clientId, answerMs: Math.min(this.answerMs, answerMsMax) })
+    return new Cluster({
+      brokers,
+      timeoutMs,
+      clientId,
+      responseTimeoutMs: Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
+    })
   }
 
   /** Returns an open connection to any broker, or opens one. @throws ConnectionError  no broker can be reached; the error is that of the first */
@@ -129,12 +134,12 @@ export class Cluster {
 
   /**
    * Opens a connection to a broker for the caller alone, as {@link to}: what the broker answers late holds up nobody else.
-   * @param answerMs  0: it may answer at any time
+   * @param responseTimeoutMs  0: it may answer at any time
    */
-  async openTo (node: number, answerMs = this.answerMs): Promise<Connection> {
+  async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs): Promise<Connection> {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#openApart(address, { silenceMs: answerMs, node: namedAs })
+    return await this.#openApart(address, { silenceMs: responseTimeoutMs, node: namedAs })
   }
 
   /**
@@ -143,7 +148,7 @@ export class Cluster {
    *
    * @param node  the broker to ask; any by default
    */
-  async askSlow<A extends AnyApi> (
+  async requestSlow<A extends AnyApi> (
     api: A,
     version: number,
     request: RequestToWrite<A>,
@@ -152,7 +157,7 @@ export class Cluster {
     const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
     const connection = await this.#openApart(address, { silenceMs: this.timeoutMs, node: namedAs })
     try {
-      return await connection.ask(api, version, request)
+      return await connection.request(api, version, request)
     } finally {
       connection.close()
     }
@@ -182,7 +187,7 @@ export class Cluster {
     const name = formatAddress(address)
     let connection = this.#connections.get(name)
     if (connection === undefined || !connection.isOpen) {
-      const { answerMs: silenceMs, timeoutMs, clientId } = this
+      const { responseTimeoutMs: silenceMs, timeoutMs, clientId } = this
       connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
       // `any` prefers the oldest connection: a new one to a frozen broker looks as good as any other.
       this.#connections.delete(name)
@@ -196,12 +201,12 @@ export class Cluster {
     create = false,
     connection?: Connection
   ): Promise<ResponseToRead<typeof metadata>> {
-    const answer = await (connection ?? await this.any()).ask(metadata, 12, {
+    const response = await (connection ?? await this.any()).request(metadata, 12, {
       topics: names?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: create
     })
-    this.#nodes = new Map(answer.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
-    return answer
+    this.#nodes = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+    return response
   }
 
   /** All brokers that are up. */
@@ -249,25 +254,25 @@ export class Cluster {
     replicas: number,
     settings: ReadonlyArray<{ name: string, value: string }> = []
   ): Promise<void> {
-    const answer = await this.askSlow(createTopics, 7, {
+    const response = await this.requestSlow(createTopics, 7, {
       topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
       timeoutMs: this.timeoutMs
     })
-    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
   async deleteTopic (name: string): Promise<void> {
-    const answer = await this.askSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
-    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+    const response = await this.requestSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
   /** The settings that were made for this topic alone. */
   async topicSettings (name: string): Promise<Array<{ name: string, value: string }>> {
     const topicSource = 1
-    const answer = await (await this.any()).ask(describeConfigs, 4, {
+    const response = await (await this.any()).request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: name }]
     })
-    return answer.results.flatMap(result => {
+    return response.results.flatMap(result => {
       checkTopic(name, result.errorCode, result.errorMessage)
       return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({
         name,
@@ -284,21 +289,21 @@ export class Cluster {
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await retrying(this.timeoutMs, async () => {
-      const answer = await (await this.any()).ask(incrementalAlterConfigs, 1, {
+      const response = await (await this.any()).request(incrementalAlterConfigs, 1, {
         resources: [{ resourceType: topicResource, resourceName: topic, configs }],
         validateOnly: false
       })
-      for (const { errorCode, errorMessage } of answer.resources) checkTopic(topic, errorCode, errorMessage)
+      for (const { errorCode, errorMessage } of response.resources) checkTopic(topic, errorCode, errorMessage)
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 
   /** Largest record batch that a topic takes. */
   async messageBytesMax (name: string): Promise<number> {
     const configurationKeys = ['max.message.bytes']
-    const answer = await (await this.any()).ask(describeConfigs, 4, {
+    const response = await (await this.any()).request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
     })
-    return Number(answer.results[0]?.configs[0]?.value ?? usualMessageBytesMax)
+    return Number(response.results[0]?.configs[0]?.value ?? defaultMessageBytesMax)
   }
 
   /** One topic, and the offsets of the partitions that `choose` returns. If a leader has just changed, asks again within the timeout. */
@@ -339,12 +344,12 @@ export class Cluster {
     const found = new Map<number, number>()
     for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
       for (let at = 0; at < indexes.length; at += offsetsAtOnce) {
-        const asked = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
-        const answer = await (await this.to(node)).ask(listOffsets, 6, {
+        const requested = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
+        const response = await (await this.to(node)).request(listOffsets, 6, {
           isolationLevel: isolationLevels[isolation],
-          topics: [{ name: topic.name, partitions: asked }]
+          topics: [{ name: topic.name, partitions: requested }]
         })
-        for (const partition of answer.topics.flatMap(({ partitions }) => partitions)) {
+        for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {
           checkTopic(topic.name, partition.errorCode)
           found.set(partition.index, partition.offset)
         }
@@ -356,9 +361,9 @@ export class Cluster {
   async producerIdentity (): Promise<ProducerIdentity> {
     return retrying(this.timeoutMs, async inTime => {
       const connection = await inTime(this.any())
-      const answer = await inTime(connection.ask(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
-      check(answer.errorCode)
-      return { producerId: answer.producerId, epoch: answer.producerEpoch }
+      const response = await inTime(connection.request(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
+      check(response.errorCode)
+      return { producerId: response.producerId, epoch: response.producerEpoch }
     })
   }
 

@@ -17,9 +17,9 @@ import { startDeadline } from '../deadlines.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
 
 /** No broker sends larger answers. The first bytes of an HTTP answer, read as a length, are above this limit. */
-const answerBytesMax = 2 ** 30
+const responseBytesMax = 2 ** 30
 /** Enough to list all replicas of a large cluster's partitions. */
-const answerElementsMax = 2 ** 24
+const responseElementsMax = 2 ** 24
 const writerBytes = 1024
 /** Probes keep an idle connection in the tables of firewalls and NATs, and find a peer that has gone. */
 const keepAliveMs = 60_000
@@ -102,7 +102,7 @@ export class Connection {
    * @param version  one that the broker offers: it ends the connection at any other
    * @throws RangeError  the request does not fit into the protocol; nothing was sent
    */
-  async ask<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+  async request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
     return await new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
       const correlationId = this.#send(api, version, request)
@@ -209,7 +209,9 @@ export class Connection {
       const waiting = this.#waiting.shift()
       try {
         if (waiting === undefined) throw new Error('an answer that nobody asked for')
-        const { correlationId, response } = waiting.read(new Reader(bytes, lengthBytes, frameBytes, answerElementsMax))
+        const { correlationId, response } = waiting.read(
+          new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
+        )
         if (correlationId !== waiting.correlationId) throw new Error('an answer to another request')
         waiting.resolve(response)
       } catch (error) {
@@ -226,7 +228,7 @@ export class Connection {
     if (this.#pieceBytes < lengthBytes) return lengthBytes
     if (this.#pieces[0]!.length < lengthBytes) this.#joined()
     const length = this.#pieces[0]!.readUInt32BE(0)
-    if (length <= answerBytesMax) return lengthBytes + length
+    if (length <= responseBytesMax) return lengthBytes + length
     this.#break('GARBLED')
     return Infinity
   }

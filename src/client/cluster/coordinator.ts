@@ -15,7 +15,7 @@ const keyNames = { group: 'group', transaction: 'transactional id' } as const
 /** Finds the coordinator; once, without trying again. */
 export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTypes, key: string): Promise<BrokerInfo> {
   const [found] =
-    (await (await cluster.any()).ask(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
+    (await (await cluster.any()).request(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
       .coordinators
   if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
   if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
@@ -41,10 +41,10 @@ export class Coordinator {
 
   /**
    * Asks the coordinator; if it has moved or cannot be reached, whoever coordinates then, within the timeout. What is asked must bear to be done twice.
-   * @param ask  throws for an error in the answer
+   * @param request  throws for an error in the answer
    */
-  async ask<T> (
-    ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>,
+  async request<T> (
+    request: (connection: Connection, coordinator: BrokerInfo) => Promise<T>,
     timeoutMs = this.#cluster.timeoutMs
   ): Promise<T> {
     return await retrying(timeoutMs, async inTime => {
@@ -53,7 +53,7 @@ export class Coordinator {
       try {
         coordinator = await inTime(known)
         const connection = await inTime(this.#cluster.to(coordinator.id))
-        return await inTime(ask(connection, coordinator))
+        return await inTime(request(connection, coordinator))
       } catch (error) {
         // A search that was refused is not remembered either: the cluster may have such coordinators later.
         if (this.#known === known && (coordinator === undefined || isMove(error))) this.#known = undefined

@@ -25,14 +25,14 @@ const delayedMessages: OwnFeature = { name: 'delayed messages', level: pendingLe
 export const orderedMessages: OwnFeature = { name: 'ordered messages', level: slotsLevel }
 
 /** Asks by one of these APIs. @throws BrokerError  UNSUPPORTED_VERSION, if the broker does not know it */
-export async function askOwn<A extends AnyApi> (
+export async function requestExtension<A extends AnyApi> (
   connection: Connection,
   api: A,
   request: RequestToWrite<A>,
   feature = delayedMessages
 ): Promise<ResponseToRead<A>> {
   try {
-    return await connection.ask(api, 0, request)
+    return await connection.request(api, 0, request)
   } catch (error) {
     if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection.address, feature)) {
       throw error
@@ -48,7 +48,7 @@ export async function askOwn<A extends AnyApi> (
 async function mayKnow (address: HostPort, { level }: OwnFeature): Promise<boolean> {
   const connection = new Connection(address, { silenceMs: versionsMsMax })
   try {
-    const { supportedFeatures } = await connection.ask(apiVersions, 3, {
+    const { supportedFeatures } = await connection.request(apiVersions, 3, {
       clientSoftwareName: 'ringmq',
       clientSoftwareVersion: '1'
     })

@@ -2,12 +2,12 @@
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Outage } from '../deadlines.ts'
-import { askOwn } from './extension-apis.ts'
+import { requestExtension } from './extension-apis.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
-export type PartitionAnswer<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
+export type PartitionResponse<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
 /** Each API takes the part that it knows. */
-interface PartitionQuestion {
+interface PartitionRequest {
   readonly index: number
   readonly messages?: readonly object[]
   readonly afterOffset?: number
@@ -17,27 +17,27 @@ interface PartitionQuestion {
  * Asks the partition's leader; again, if that cannot answer.
  * @returns undefined if the topic was deleted, even if there is another of its name
  */
-export async function askPartition<A extends AnyApi> (
+export async function requestPartition<A extends AnyApi> (
   router: TopicRouter,
   api: A,
   topic: KnownTopic,
-  partition: PartitionQuestion,
+  partition: PartitionRequest,
   more: Partial<RequestToWrite<A>> = {},
   outage?: Outage
-): Promise<PartitionAnswer<A> | undefined> {
+): Promise<PartitionResponse<A> | undefined> {
   try {
-    return await router.askLeader(topic.name, partition.index, true, async (connection, { id }) => {
+    return await router.requestLeader(topic.name, partition.index, true, async (connection, { id }) => {
       if (id !== topic.id) return undefined
       const request = {
         ...more,
         topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }]
       } as RequestToWrite<A>
-      const { topics } = await askOwn(connection, api, request) as {
-        topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionAnswer<A>> }>
+      const { topics } = await requestExtension(connection, api, request) as {
+        topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionResponse<A>> }>
       }
-      const answer = topics[0]!.partitions[0]!
-      checkTopic(topic.name, answer.errorCode, answer.errorMessage)
-      return answer
+      const response = topics[0]!.partitions[0]!
+      checkTopic(topic.name, response.errorCode, response.errorMessage)
+      return response
     }, outage)
   } catch (error) {
     if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined

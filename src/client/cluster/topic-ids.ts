@@ -37,9 +37,9 @@ export async function deletedTopics (
   names: readonly string[],
   topicIds: TopicIds
 ): Promise<string[]> {
-  const unknownTo = async (asked: readonly string[], connection?: Connection): Promise<string[]> => {
-    const present = idsOf(await cluster.existingTopics(asked, connection))
-    return asked.filter(name => present.get(name) !== topicIds.get(name))
+  const unknownTo = async (requested: readonly string[], connection?: Connection): Promise<string[]> => {
+    const present = idsOf(await cluster.existingTopics(requested, connection))
+    return requested.filter(name => present.get(name) !== topicIds.get(name))
   }
   const unknown = await unknownTo(names, coordinator)
   const deleted = unknown.length === 0 ? [] : await unknownTo(unknown)

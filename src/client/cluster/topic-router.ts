@@ -22,7 +22,7 @@ export class TopicRouter {
   /** By name, the oldest first. */
   readonly #known = new Map<string, { readonly topic: KnownTopic, readonly sinceMs: number }>()
   /** Questions under way, by name and whether the topic may be made. */
-  readonly #asked = new Map<string, Promise<KnownTopic>>()
+  readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Names by the beginning of the id. */
   readonly #byPrefix = new Map<string, string>()
   #list: Promise<TopicInfo[]> | undefined
@@ -43,16 +43,16 @@ export class TopicRouter {
    * @throws BrokerError  UNKNOWN_TOPIC_OR_PARTITION, which is final
    */
   async find (name: string, create: boolean): Promise<KnownTopic> {
-    const question = `${create ? '+' : '-'}${name}`
-    let asked = this.#asked.get(question)
-    if (asked === undefined) {
-      asked = this.#ask(name, create).finally(() => this.#asked.delete(question))
-      this.#asked.set(question, asked)
+    const key = `${create ? '+' : '-'}${name}`
+    let lookup = this.#inFlight.get(key)
+    if (lookup === undefined) {
+      lookup = this.#request(name, create).finally(() => this.#inFlight.delete(key))
+      this.#inFlight.set(key, lookup)
     }
-    return await asked
+    return await lookup
   }
 
-  async #ask (name: string, create: boolean): Promise<KnownTopic> {
+  async #request (name: string, create: boolean): Promise<KnownTopic> {
     const startedMs = systemClock.monotonicMs()
     const topic = await retrying(this.cluster.timeoutMs, async inTime => {
       const [info] = await inTime(this.cluster.topics([name], create))
@@ -113,14 +113,14 @@ export class TopicRouter {
   /**
    * Asks the leader of a partition; if it has moved or cannot be reached, whoever leads then, within the timeout.
    *
-   * @param ask        throws for an error in the answer
+   * @param request        throws for an error in the answer
    * @param canRepeat  also after a connection broke, when the request may have done its work already
    */
-  async askLeader<T> (
+  async requestLeader<T> (
     name: string,
     partition: number,
     canRepeat: boolean,
-    ask: (connection: Connection, topic: KnownTopic) => Promise<T>,
+    request: (connection: Connection, topic: KnownTopic) => Promise<T>,
     outage?: Outage
   ): Promise<T> {
     let attempts = 0
@@ -128,7 +128,7 @@ export class TopicRouter {
       this.cluster.timeoutMs,
       async inTime => {
         const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
-        return await inTime(ask(connection, topic))
+        return await inTime(request(connection, topic))
       },
       error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error),
       outage

@@ -48,7 +48,7 @@ export async function produceBatch (
     topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }]
   }
   if (acks === 0) return await connection.tell(produce, version, request) as undefined
-  return (await connection.ask(produce, version, request)).topics[0]?.partitions[0]
+  return (await connection.request(produce, version, request)).topics[0]?.partitions[0]
 }
 
 export interface FetchPosition {
@@ -94,7 +94,7 @@ export async function fetchTopics (
   { partitionMaxBytes, isolation = 'read-uncommitted', ...limits }: FetchLimits,
   ids?: TopicIds
 ): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
-  const asked = Array.from(topics, ([name, positions]) => ({
+  const requested = Array.from(topics, ([name, positions]) => ({
     name,
     topicId: ids?.get(name) ?? zeroUuid,
     partitions: positions.map(({ partition, offset }) => ({
@@ -103,14 +103,14 @@ export async function fetchTopics (
       partitionMaxBytes
     }))
   }))
-  const names = new Map(asked.map(({ topicId, name }) => [topicId, name]))
+  const names = new Map(requested.map(({ topicId, name }) => [topicId, name]))
   const isById = !names.has(zeroUuid)
-  const { errorCode, topics: answered } = await connection.ask(
+  const { errorCode, topics: response } = await connection.request(
     fetch,
     isById ? fetchVersions.byId : fetchVersions.byName,
-    { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: asked }
+    { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: requested }
   )
-  const partitions = answered.flatMap(({ name, topicId, partitions }) =>
+  const partitions = response.flatMap(({ name, topicId, partitions }) =>
     partitions.map(({ index: partition, errorCode, records, abortedTransactions }) => {
       if ((abortedTransactions?.length ?? 0) > 0) {
         throw new BrokerError(

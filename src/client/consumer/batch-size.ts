@@ -7,7 +7,7 @@ import { systemClock } from '../../base/clock.ts'
 /** A handler whose time does not depend on the size of its portion is never fast, and must get its size back too. */
 const slowSuccessesMax = 16
 
-export class PortionSize {
+export class BatchSize {
   readonly #messagesMax: number
   readonly #limitMs: number
   #size: number

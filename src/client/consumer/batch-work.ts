@@ -3,9 +3,9 @@ import { unlessAborted } from '../arguments.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import { partitionName } from './finished-offsets.ts'
 import { isGenerationError } from './group-member.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
-import type { PortionSize } from './batch-size.ts'
+import type { BatchSize } from './batch-size.ts'
 import { notDone } from './pull.ts'
 
 /** What `consumer.run` tells the work. */
@@ -23,14 +23,14 @@ export type PortionWorker<Key = Buffer, Value = Buffer> = (
   context: PortionContext
 ) => unknown
 
-export class PortionWork implements ReadingWork {
+export class BatchWork implements ReadingWork {
   readonly #reading: Reading
-  readonly #size: PortionSize
+  readonly #size: BatchSize
   readonly #work: PortionWorker
   /** Where partitions go on that have messages without a commit. */
   readonly #given: Map<string, NextOffset>
 
-  constructor (reading: Reading, size: PortionSize, work: PortionWorker) {
+  constructor (reading: Reading, size: BatchSize, work: PortionWorker) {
     this.#reading = reading
     this.#size = size
     this.#work = work
@@ -41,7 +41,7 @@ export class PortionWork implements ReadingWork {
     return this.#size.messagesMax
   }
 
-  async process ({ messages, next }: Portion): Promise<void> {
+  async process ({ messages, next }: MessageBatch): Promise<void> {
     const { context, expired, offsets } = this.#reading
     for (const offset of next) this.#given.set(partitionName(offset), offset)
     const given = [...this.#given.values()]

@@ -21,17 +21,23 @@ import { partitionName } from './finished-offsets.ts'
 import { type Generation, GroupMember, type GroupMemberOptions, isGenerationError } from './group-member.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { findOffsets } from '../reader/find-offsets.ts'
-import { MessageFeed, type Portion } from '../reader/message-feed.ts'
+import { MessageFeed, type MessageBatch } from '../reader/message-feed.ts'
 import type { PartitionControl } from './partition-control.ts'
-import { fetchAnswerMs, type PartitionStart } from '../reader/partition-fetcher.ts'
-import { failureAtStop, FinalFailure, outlastOutage, Patience, type PatienceOptions } from './failure-policy.ts'
+import { fetchTimeoutMs, type PartitionStart } from '../reader/partition-fetcher.ts'
+import {
+  failureAtStop,
+  FinalFailure,
+  outlastOutage,
+  FailurePolicy,
+  type FailurePolicyOptions
+} from './failure-policy.ts'
 import type { RunSignals } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { NextOffset } from './consumed-message.ts'
 
-export interface ConsumerLoopOptions extends GroupMemberOptions, PatienceOptions {
+export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOptions {
   readonly isolation: Isolation
   /** Where a partition begins of which the group has no offset. */
   readonly start: 'earliest' | 'latest'
@@ -80,7 +86,7 @@ export interface ReadingWork {
   /** Most messages in the next portion, if that is less than the consumer's limit. */
   readonly messagesMax?: number
   /** Resolves when it takes the next portion. */
-  process(portion: Portion): Promise<void>
+  process(batch: MessageBatch): Promise<void>
   /** Resolves when nothing is under way any more, and the offsets of what is done are committed. */
   finish?(): Promise<void>
 }
@@ -95,7 +101,7 @@ export class ConsumerLoop {
   readonly #member: GroupMember
   /** As the program knows it. */
   #assignment: Assignment | undefined
-  readonly #patience: Patience
+  readonly #failurePolicy: FailurePolicy
   readonly #turns = new EventLoopTurns()
   /** The topics when this consumer began. Partitions that were added or made anew since have new messages only. */
   readonly #known = new Map<string, TopicInfo>()
@@ -106,7 +112,7 @@ export class ConsumerLoop {
     this.#begin = begin
     this.#signals = signals
     this.#member = new GroupMember(router.cluster, options)
-    this.#patience = new Patience(options)
+    this.#failurePolicy = new FailurePolicy(options)
   }
 
   /** Resolves after the stop signal, once the work in flight is committed and this member has left its group. */
@@ -115,7 +121,9 @@ export class ConsumerLoop {
     try {
       await untilAborted(outlastOutage(async () => await this.#findTopics(), this.#options.onError, stop), stop)
       while (!stop.aborted) {
-        const generation = await this.#member.join(stop).catch(async error => await this.#patience.after(error, stop))
+        const generation = await this.#member.join(stop).catch(async error =>
+          await this.#failurePolicy.after(error, stop)
+        )
         if (generation !== undefined) await this.#serve(generation)
       }
     } finally {
@@ -147,8 +155,8 @@ export class ConsumerLoop {
           if (error instanceof FinalFailure) throw error.error
           offsets.rewind()
           if (isGenerationError(error)) this.#member.lose(error)
-          else if (!until.aborted) await this.#patience.after(error, until)
-          else if (error !== until.reason) this.#patience.excuse(stop.aborted ? failureAtStop(error) : error)
+          else if (!until.aborted) await this.#failurePolicy.after(error, until)
+          else if (error !== until.reason) this.#failurePolicy.reportOnly(stop.aborted ? failureAtStop(error) : error)
         }
       }
     } finally {
@@ -177,7 +185,7 @@ export class ConsumerLoop {
     const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, present), until)
     if (starts === undefined) return
     // What waits at the brokers for messages holds up no other request there.
-    const cluster = this.#router.cluster.apart(fetchAnswerMs)
+    const cluster = this.#router.cluster.apart(fetchTimeoutMs)
     const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds: generation.topicIds }
     const feed = new MessageFeed(cluster, starts, feedOptions, offsets.finished)
     const [failed, interrupted] = [new AbortController(), new AbortController()]
@@ -201,10 +209,10 @@ export class ConsumerLoop {
     try {
       for (;;) {
         if (this.#turns.isDue()) await this.#turns.next()
-        const portion = await feed.take(work.messagesMax ?? messagesMax, over)
-        if (portion === undefined || over.aborted) break
-        await work.process(portion)
-        this.#patience.succeeded()
+        const batch = await feed.take(work.messagesMax ?? messagesMax, over)
+        if (batch === undefined || over.aborted) break
+        await work.process(batch)
+        this.#failurePolicy.succeeded()
       }
     } catch (error) {
       failed.abort()

@@ -85,10 +85,10 @@ const groupOptionNames = [
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof GroupOptions>
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
-const usualMessagesMax = 1000
-const usualRetries = 5
-const usualSessionMs = 30_000
-export const usualRebalanceMs = 60_000
+const defaultMessagesMax = 1000
+const defaultRetries = 5
+const defaultSessionMs = 30_000
+export const defaultRebalanceMs = 60_000
 /** The protocol has 32 bits for these timeouts. */
 const timeoutMsMax = 2 ** 31 - 1
 
@@ -97,7 +97,7 @@ export function loopOptions (
   given: GroupOptions<unknown, unknown>,
   moreNames: readonly string[],
   isolation: Isolation = 'read-committed',
-  rebalanceMs = usualRebalanceMs
+  rebalanceMs = defaultRebalanceMs
 ): ConsumerLoopOptions {
   requireObject('options', given, "{ group: 'billing', topics: ['orders'] }")
   const options = portedOptions(given, portedToGroup)
@@ -107,9 +107,9 @@ export function loopOptions (
     group,
     topics,
     start = 'earliest',
-    maxMessages = usualMessagesMax,
-    retries = usualRetries,
-    sessionTimeout = usualSessionMs,
+    maxMessages = defaultMessagesMax,
+    retries = defaultRetries,
+    sessionTimeout = defaultSessionMs,
     onAssigned,
     onRevoked
   } = options

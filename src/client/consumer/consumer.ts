@@ -9,10 +9,10 @@ import { invalidArgument } from '../errors/error.ts'
 import { GroupConsumer } from './group-consumer.ts'
 import { iterate } from '../reader/iterate.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
-import { type LoopPortion, LoopWork, MessageLoop } from './message-loop.ts'
+import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
 import type { OpenClient } from '../open-client.ts'
-import { PortionSize } from './batch-size.ts'
+import { BatchSize } from './batch-size.ts'
 import type { PortionWorker } from './batch-work.ts'
 import { type Offer, Pull } from './pull.ts'
 import { startTimer } from '../timers.ts'
@@ -59,11 +59,11 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
    */
   async run (work: PortionWorker<Key, Value>, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
-    const size = this.#portionSize()
+    const size = this.#batchSize()
     const typed: PortionWorker = (messages, context) => work(this.#deserializer.all(messages), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
       const tracedWork = traced(this.options.group, typed, router.cluster)
-      await consume(this.options, reading => new works.PortionWork(reading, size, tracedWork), signals)
+      await consume(this.options, reading => new works.BatchWork(reading, size, tracedWork), signals)
     })
   }
 
@@ -92,9 +92,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
    * @example for await (const { key, value } of consumer) await store(key, value)
    */
   [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
-    const pull = this.#pull<LoopPortion>(
+    const pull = this.#pull<LoopBatch>(
       this.options.rebalanceMs,
-      ({ portion }) => portion.messages,
+      ({ batch }) => batch.messages,
       offer => reading => new LoopWork(reading, offer)
     )
     const loop = new MessageLoop(pull)
@@ -116,9 +116,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     const timeoutMs = durationMs(timeout)
     if (timeoutMs === undefined) throw invalidArgument('timeout', timeout, allowedDuration)
     const polled = this.#polled ??= this.#pull(0, ({ raw }) => raw, (offer, { works }) => {
-      const size = this.#portionSize()
+      const size = this.#batchSize()
       return reading =>
-        new works.PortionWork(
+        new works.BatchWork(
           reading,
           size,
           async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over)
@@ -147,9 +147,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     await this.assignmentOf(topic, partition).offsets.commit([{ topic, partition, offset }])
   }
 
-  #portionSize (): PortionSize {
+  #batchSize (): BatchSize {
     const { messagesMax, sessionMs, rebalanceMs } = this.options
-    return new PortionSize(messagesMax, Math.min(sessionMs, rebalanceMs))
+    return new BatchSize(messagesMax, Math.min(sessionMs, rebalanceMs))
   }
 
   /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */

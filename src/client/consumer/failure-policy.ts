@@ -3,13 +3,13 @@
  * few times. Each failure is reported, and followed by a back-off with jitter.
  */
 import { backOffMs } from '../../base/back-off.ts'
-import { cryptoChance } from '../../base/prng.ts'
+import { cryptoRandom } from '../../base/prng.ts'
 import { RingMQError } from '../errors/error.ts'
 import { sleep } from '../timers.ts'
 
 const backOff = { firstMs: 100, msMax: 10_000 }
 
-export interface PatienceOptions {
+export interface FailurePolicyOptions {
   /** How often in a row the same may fail. What brokers may do later does not count. */
   readonly retries: number
   /** Told of each failure that is tried again. It never throws. */
@@ -48,13 +48,13 @@ export function failureAtStop (error: unknown): unknown {
   return error.code === 'CLOSED' || isOutage(error) ? new UncommittedError(error) : error
 }
 
-export class Patience {
-  readonly #options: PatienceOptions
+export class FailurePolicy {
+  readonly #options: FailurePolicyOptions
   /** Those that count as attempts. */
   #failures = 0
   #pauses = 0
 
-  constructor (options: PatienceOptions) {
+  constructor (options: FailurePolicyOptions) {
     this.#options = options
   }
 
@@ -73,7 +73,7 @@ export class Patience {
   }
 
   /** Reports a failure of work that was told to end. It uses up no retry, and an abort is not even reported. */
-  excuse (failure: unknown): void {
+  reportOnly (failure: unknown): void {
     const error = errorOf(failure)
     if (!(error instanceof Error && error.name === 'AbortError')) this.#options.onError(error)
   }
@@ -81,13 +81,13 @@ export class Patience {
 
 /** Resolves when the next attempt is due after so many failures in a row, and at the signal. */
 export async function pauseAfter (failures: number, stop: AbortSignal): Promise<void> {
-  await sleep(backOffMs(backOff, failures, cryptoChance), stop)
+  await sleep(backOffMs(backOff, failures, cryptoRandom), stop)
 }
 
 /** Repeats an attempt for as long as brokers are away. @throws any other error, and the last one after the signal */
 export async function outlastOutage<T> (
   attempt: () => Promise<T>,
-  onError: PatienceOptions['onError'],
+  onError: FailurePolicyOptions['onError'],
   stop: AbortSignal
 ): Promise<T> {
   for (let failures = 1;; failures++) {

@@ -118,8 +118,8 @@ export class GroupMember {
   }
 
   /** Ends the present generation, as a request was refused with an error for which {@link isGenerationError} holds. */
-  lose (refusal: BrokerError): void {
-    this.#session?.lose(refusal)
+  lose (rejection: BrokerError): void {
+    this.#session?.lose(rejection)
   }
 
   /** Only the lookups end at the deadline of a retry: a join that was abandoned would go on beside the next one. */
@@ -134,7 +134,7 @@ export class GroupMember {
 
   /** The answers wait for other members: so this has a connection of its own. */
   async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
-    const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.answerMs)
+    const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.responseTimeoutMs)
     const moved = new AbortController()
     const close = (): void => connection.close()
     stop.addEventListener('abort', close, { once: true })
@@ -165,7 +165,7 @@ export class GroupMember {
       sessionMs: sessionTimeoutMs,
       rebalanceMs: rebalanceTimeoutMs
     } = this.#options
-    const joined = await connection.ask(joinGroup, 7, {
+    const joined = await connection.request(joinGroup, 7, {
       groupId,
       sessionTimeoutMs,
       rebalanceTimeoutMs,
@@ -184,7 +184,7 @@ export class GroupMember {
     const { assignments, watched } = isLeader
       ? await this.#divide(joined.members)
       : { assignments: [], watched: undefined }
-    const { errorCode, assignment } = await connection.ask(syncGroup, 5, {
+    const { errorCode, assignment } = await connection.request(syncGroup, 5, {
       groupId,
       generationId: joined.generationId,
       memberId: this.#memberId,
@@ -222,17 +222,17 @@ export class GroupMember {
 
   /** The committed offsets, also of transactions that are just being committed. Partitions without one are left out. */
   async offsets ({ topics, topicIds }: Generation): Promise<NextOffset[]> {
-    const asked = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
-    return await this.#coordinator.ask(async connection => {
+    const requested = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
+    return await this.#coordinator.request(async connection => {
       // The request has only names: a coordinator that is behind would answer for an earlier topic.
       await deletedTopics(this.#cluster, connection, topicsOf(topics), topicIds)
-      const answer = await connection.ask(offsetFetch, 7, {
+      const response = await connection.request(offsetFetch, 7, {
         groupId: this.#options.group,
-        topics: asked,
+        topics: requested,
         requireStable: true
       })
-      check(answer.errorCode)
-      return answer.topics.flatMap(({ name: topic, partitions }) =>
+      check(response.errorCode)
+      return response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
           check(errorCode)
           return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
@@ -254,7 +254,7 @@ export class GroupMember {
       .map(topic => ({ ...topic, topicId: topicIds.get(topic.name)! }))
     let attempts = 0
     await traceCommit(groupId, offsets, async () =>
-      await this.#coordinator.ask(async connection => {
+      await this.#coordinator.request(async connection => {
         const isById = await this.#commitsById(connection)
         // A refusal alone does not say that a topic is deleted: the coordinator may not have heard of it yet.
         if (!isById || attempts++ > 0) {
@@ -269,14 +269,18 @@ export class GroupMember {
           groupInstanceId: instanceId ?? null,
           topics
         }
-        const answer = await connection.ask(offsetCommit, isById ? commitVersions.byId : commitVersions.byName, request)
-        for (const { errorCode } of answer.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
+        const response = await connection.request(
+          offsetCommit,
+          isById ? commitVersions.byId : commitVersions.byName,
+          request
+        )
+        for (const { errorCode } of response.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
       }), this.#cluster)
   }
 
   async #commitsById (connection: Connection): Promise<boolean> {
     if (!this.#takesIds.has(connection)) {
-      const { apiKeys } = await connection.ask(apiVersions, 3, {
+      const { apiKeys } = await connection.request(apiVersions, 3, {
         clientSoftwareName: 'ringmq',
         clientSoftwareVersion: '1'
       })
@@ -296,9 +300,9 @@ export class GroupMember {
       groupId: this.#options.group,
       members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }]
     }
-    const timeoutMs = Math.min(this.#cluster.answerMs, leaveMsMax)
-    const left = this.#coordinator.ask(
-      async connection => check((await connection.ask(leaveGroup, 4, request)).errorCode),
+    const timeoutMs = Math.min(this.#cluster.responseTimeoutMs, leaveMsMax)
+    const left = this.#coordinator.request(
+      async connection => check((await connection.request(leaveGroup, 4, request)).errorCode),
       timeoutMs
     )
     await untilAborted(left.catch(() => {}), AbortSignal.timeout(timeoutMs))

@@ -70,18 +70,18 @@ export class GroupSession {
   }
 
   /** The coordinator has refused a request of this generation. */
-  lose (refusal: BrokerError): void {
+  lose (rejection: BrokerError): void {
     if (this.#ended.signal.aborted) return
     const { sessionMs, rebalanceMs, onError } = this.#options
     this.end()
     this.#lost.abort()
     onError(
       new RingMQError(
-        refusal.code,
+        rejection.code,
         `group ${this.#name.group} has gone on without this consumer, and its uncommitted messages come again; ` +
           `possible causes: a blocked event loop or a network failure for longer than the sessionTimeout (${sessionMs} ms), ` +
           `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`,
-        { canRetry: true, cause: refusal }
+        { canRetry: true, cause: rejection }
       )
     )
   }
@@ -95,9 +95,9 @@ export class GroupSession {
     let heardAtMs = systemClock.monotonicMs()
     while (await this.#lasts(intervalMs)) {
       try {
-        await coordinator.ask(
-          async connection => check((await connection.ask(heartbeat, 4, request)).errorCode),
-          this.#cluster.answerMs
+        await coordinator.request(
+          async connection => check((await connection.request(heartbeat, 4, request)).errorCode),
+          this.#cluster.responseTimeoutMs
         )
       } catch (error) {
         if (!(error instanceof BrokerError) || error.canRetry) {

@@ -8,15 +8,15 @@
  */
 import type { Reading, ReadingWork } from './consumer-loop.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import type { Offer, Pull } from './pull.ts'
 
 /** What a loop may go through, until the partitions are wanted by others. */
-export interface LoopPortion {
+export interface LoopBatch {
   readonly messages: readonly TrackedMessage[]
-  readonly portion: Portion
+  readonly batch: MessageBatch
   readonly work: LoopWork
 }
 
@@ -26,9 +26,9 @@ export class LoopWork implements ReadingWork {
   /** As the signal of the reading, which costs more than a message to ask. */
   isOver = false
   readonly #over: AbortSignal
-  readonly #offer: Offer<LoopPortion>
+  readonly #offer: Offer<LoopBatch>
 
-  constructor (reading: Reading, offer: Offer<LoopPortion>) {
+  constructor (reading: Reading, offer: Offer<LoopBatch>) {
     this.#over = reading.over
     this.#over.addEventListener('abort', () => {
       this.isOver = true
@@ -38,8 +38,8 @@ export class LoopWork implements ReadingWork {
     this.#offer = offer
   }
 
-  async process (portion: Portion): Promise<void> {
-    await this.#offer({ messages: this.progress.add(portion), portion, work: this }, this.#over)
+  async process (batch: MessageBatch): Promise<void> {
+    await this.#offer({ messages: this.progress.add(batch), batch, work: this }, this.#over)
   }
 
   async finish (): Promise<void> {
@@ -48,45 +48,45 @@ export class LoopWork implements ReadingWork {
 }
 
 export class MessageLoop {
-  readonly #pull: Pull<LoopPortion>
-  #portion: LoopPortion | undefined
+  readonly #pull: Pull<LoopBatch>
+  #batch: LoopBatch | undefined
   /** In the portion, of the message that the program works on. */
   #at = -1
   /** For another one. */
-  #asking: Promise<LoopPortion | undefined> | undefined
+  #nextBatch: Promise<LoopBatch | undefined> | undefined
 
-  constructor (pull: Pull<LoopPortion>) {
+  constructor (pull: Pull<LoopBatch>) {
     this.#pull = pull
   }
 
   /** The next message, if it is at hand: promises cost more than messages. */
   ready (): ConsumedMessage | undefined {
-    return this.#portion === undefined || this.#portion.work.turns.isDue() ? undefined : this.#advance()
+    return this.#batch === undefined || this.#batch.work.turns.isDue() ? undefined : this.#advance()
   }
 
   #advance (): ConsumedMessage | undefined {
-    if (this.#portion === undefined) return undefined
-    const { messages, work } = this.#portion
+    if (this.#batch === undefined) return undefined
+    const { messages, work } = this.#batch
     if (this.#at >= 0) work.progress.done(messages[this.#at]!)
     if (++this.#at < messages.length && !work.isOver) return messages[this.#at]!.message
-    this.#portion = undefined
+    this.#batch = undefined
     return undefined
   }
 
   /** undefined: there are no more. */
   async next (): Promise<ConsumedMessage | undefined> {
-    if (this.#portion?.work.turns.isDue() === true) await this.#portion.work.turns.next()
-    while (this.#asking !== undefined) await this.#asking // somebody asks for several at once
+    if (this.#batch?.work.turns.isDue() === true) await this.#batch.work.turns.next()
+    while (this.#nextBatch !== undefined) await this.#nextBatch // somebody asks for several at once
     for (;;) {
       const message = this.#advance()
       if (message !== undefined) return message
-      this.#asking = this.#pull.take()
+      this.#nextBatch = this.#pull.take()
       try {
-        this.#portion = await this.#asking
+        this.#batch = await this.#nextBatch
       } finally {
-        this.#asking = undefined
+        this.#nextBatch = undefined
       }
-      if (this.#portion === undefined) return undefined
+      if (this.#batch === undefined) return undefined
       this.#at = -1
     }
   }

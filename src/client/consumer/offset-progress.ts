@@ -7,7 +7,7 @@
  * ```
  */
 import type { Reading } from './consumer-loop.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { sleep } from '../timers.ts'
 
@@ -54,7 +54,7 @@ export class OffsetProgress {
     this.#aheadMax = aheadMax
   }
 
-  add ({ messages, next }: Portion): TrackedMessage[] {
+  add ({ messages, next }: MessageBatch): TrackedMessage[] {
     for (const { topic, partition, offset } of next) this.#partitionOf(topic, partition).end = offset
     let partition: PartitionProgress | undefined
     const added = messages.map(message => {

@@ -6,10 +6,10 @@
  * ```
  */
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
-import { FinalFailure, Patience, type PatienceOptions } from './failure-policy.ts'
+import { FinalFailure, FailurePolicy, type FailurePolicyOptions } from './failure-policy.ts'
 import { untilAborted } from '../timers.ts'
 
 export interface OrderOptions {
@@ -18,7 +18,7 @@ export interface OrderOptions {
   readonly orderBy: 'partition' | 'key'
 }
 
-export interface OrderedWorkOptions extends OrderOptions, PatienceOptions {
+export interface OrderedWorkOptions extends OrderOptions, FailurePolicyOptions {
   /** Most messages that are taken at once. */
   readonly messagesMax: number
 }
@@ -60,8 +60,8 @@ export class OrderedWork implements ReadingWork {
     }, { once: true })
   }
 
-  async process (portion: Portion): Promise<void> {
-    for (const tracked of this.#progress.add(portion)) {
+  async process (batch: MessageBatch): Promise<void> {
+    for (const tracked of this.#progress.add(batch)) {
       const name = this.#nameOf(tracked)
       const sequence = this.#sequences.get(name)
       if (sequence !== undefined) sequence.last = sequence.last.nextInSequence = tracked
@@ -115,10 +115,10 @@ export class OrderedWork implements ReadingWork {
   /** Returns true when the work for the message has succeeded after all. */
   async #repeat (message: ConsumedMessage, error: unknown): Promise<boolean> {
     const { over, feed, context } = this.#reading
-    const patience = new Patience(this.#options)
+    const failurePolicy = new FailurePolicy(this.#options)
     while (!over.aborted) {
       try {
-        await patience.after(error, over)
+        await failurePolicy.after(error, over)
       } catch (final) {
         feed.fail(new FinalFailure(final))
         return false
@@ -131,7 +131,7 @@ export class OrderedWork implements ReadingWork {
         error = again
       }
     }
-    if (error !== context.signal.reason) patience.excuse(error)
+    if (error !== context.signal.reason) failurePolicy.reportOnly(error)
     return false
   }
 

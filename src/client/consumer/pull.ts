@@ -21,9 +21,9 @@ export class Pull<T> {
   readonly #stop = new AbortController()
   #running: Promise<void> | undefined
   /** Those who wait for something, the first one first. */
-  readonly #askers: Array<(value: T | undefined) => void> = []
+  readonly #takers: Array<(value: T | undefined) => void> = []
   /** Ends the loop's wait for what the program works on. */
-  #underWay: ((outcome: Outcome) => void) | undefined
+  #settleCurrent: ((outcome: Outcome) => void) | undefined
   #hasEnded = false
   #wake = (): void => {}
 
@@ -59,11 +59,11 @@ export class Pull<T> {
 
   async #next (until: AbortSignal | undefined): Promise<T | undefined> {
     return await new Promise(resolve => {
-      this.#askers.push(resolve)
+      this.#takers.push(resolve)
       this.#wake()
       until?.addEventListener('abort', () => {
-        const at = this.#askers.indexOf(resolve)
-        if (at >= 0) this.#askers.splice(at, 1)
+        const at = this.#takers.indexOf(resolve)
+        if (at >= 0) this.#takers.splice(at, 1)
         resolve(undefined)
       }, { once: true })
     })
@@ -71,38 +71,38 @@ export class Pull<T> {
 
   /** Resolves when the value is done, or nobody took it before the signal, or the program will not go on. */
   async #offer (value: T, until: AbortSignal): ReturnType<Offer<T>> {
-    while (this.#askers.length === 0) {
+    while (this.#takers.length === 0) {
       if (this.#hasEnded || until.aborted) return notDone
-      await this.#question(until)
+      await this.#waitForTaker(until)
     }
-    this.#askers.shift()!(value)
-    if (this.#askers.length > 0) return // the next one is asked for already
+    this.#takers.shift()!(value)
+    if (this.#takers.length > 0) return // the next one is asked for already
     const done = new Promise<Outcome>(resolve => {
-      this.#underWay = resolve
+      this.#settleCurrent = resolve
     })
     return await this.#follow(value, async () => await done)
   }
 
-  async #question (until: AbortSignal): Promise<void> {
+  async #waitForTaker (until: AbortSignal): Promise<void> {
     let wake = (): void => {}
-    const asked = new Promise<void>(resolve => {
+    const hasTaker = new Promise<void>(resolve => {
       this.#wake = wake = resolve
     })
     until.addEventListener('abort', wake, { once: true })
-    await asked
+    await hasTaker
     until.removeEventListener('abort', wake)
   }
 
   #settle (outcome: Outcome): void {
-    const underWay = this.#underWay
-    this.#underWay = undefined
-    underWay?.(outcome)
+    const settleCurrent = this.#settleCurrent
+    this.#settleCurrent = undefined
+    settleCurrent?.(outcome)
   }
 
   /** Nothing is given out any more. What the program works on does not count as done. */
   end (): void {
     this.#hasEnded = true
-    for (const resolve of this.#askers.splice(0)) resolve(undefined)
+    for (const resolve of this.#takers.splice(0)) resolve(undefined)
     this.#settle(notDone)
     this.#wake()
   }

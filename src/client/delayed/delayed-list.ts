@@ -2,14 +2,14 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
-import { askPartition, type PartitionAnswer } from '../cluster/partition-request.ts'
+import { requestPartition, type PartitionResponse } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { retrying } from '../deadlines.ts'
 import type { DelayedMessage, DelayedStats } from './delayed-message.ts'
 import { describe, type PendingRow } from './delayed-messages.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
-type Page = PartitionAnswer<typeof delayedList>
+type Page = PartitionResponse<typeof delayedList>
 export interface PartitionTotals
   extends Pick<Page, 'pending' | 'pendingBytes' | 'delivered' | 'cancelled' | 'failed' | 'nextDueMs'>
 {
@@ -78,7 +78,7 @@ export class DelayedReports {
 /** Counts of each partition. */
 export async function partitionTotals (router: TopicRouter, topic: KnownTopic): Promise<PartitionTotals[]> {
   return await Promise.all(topic.partitions.map(async ({ index }) => {
-    const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await ask(
+    const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await request(
       router,
       topic,
       index,
@@ -140,7 +140,7 @@ export async function* listDelayed (
   while (open.length > 0) {
     await Promise.all(
       open.filter(({ rows, isLast }) => rows.length === 0 && !isLast).map(async listing => {
-        const { messages } = await ask(
+        const { messages } = await request(
           router,
           topic,
           listing.partition,
@@ -170,7 +170,7 @@ export async function* listDelayed (
   }
 }
 
-async function ask (
+async function request (
   router: TopicRouter,
   topic: KnownTopic,
   index: number,
@@ -178,7 +178,7 @@ async function ask (
   afterOffset: number,
   limit: number
 ): Promise<Page> {
-  const page = await askPartition(router, delayedList, topic, { index, afterOffset }, { ...range, limit })
+  const page = await requestPartition(router, delayedList, topic, { index, afterOffset }, { ...range, limit })
   if (page === undefined) {
     throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
   }

@@ -8,11 +8,11 @@ import { delayedReschedule } from '../../protocol/apis/delayed-reschedule.ts'
 import { halfCommit } from '../../protocol/apis/half-commit.ts'
 import { halfRollback } from '../../protocol/apis/half-rollback.ts'
 import type { Admission } from '../admission.ts'
-import { askPartition } from '../cluster/partition-request.ts'
+import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
-import { Lane, Lanes, type Load } from '../producer/accumulator.ts'
+import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -26,7 +26,7 @@ const apis = {
 } as const
 type Action = keyof typeof apis
 
-interface Asked {
+interface Target {
   readonly offset: number
   readonly ownId: string | null
   readonly dueMs: number
@@ -34,17 +34,17 @@ interface Asked {
 export type PendingRow = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]['messages'][number]
 
 /** Of one request. */
-const askedMax = 1000
+const targetsMax = 1000
 
 export class DelayedMessages {
   readonly #router: TopicRouter
   readonly #admission: Admission
-  readonly #lanes: Readonly<Record<Action, Lanes<Asked[], readonly PendingRow[]>>> = {
-    query: new Lanes(),
-    cancel: new Lanes(),
-    reschedule: new Lanes(),
-    commit: new Lanes(),
-    rollback: new Lanes()
+  readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingRow[]>>> = {
+    query: new Accumulators(),
+    cancel: new Accumulators(),
+    reschedule: new Accumulators(),
+    commit: new Accumulators(),
+    rollback: new Accumulators()
   }
 
   constructor (router: TopicRouter, admission: Admission) {
@@ -53,7 +53,7 @@ export class DelayedMessages {
   }
 
   /** Asks about one message, or changes it. @param dueMs  for `reschedule` */
-  async ask (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
+  async request (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(name)
@@ -62,13 +62,13 @@ export class DelayedMessages {
         ? keyPartition(Buffer.from(name.ownId), topic.partitions.length)
         : name.partition
       if (partition >= topic.partitions.length) return unknown(name, topic)
-      const asked = 'ownId' in name
+      const target = 'ownId' in name
         ? { offset: -1, ownId: name.ownId, dueMs }
         : { offset: name.offset, ownId: null, dueMs }
-      const { batch, answered } = this.#filling(action, topic, partition)
-      const index = batch.push(asked) - 1
-      let row = (await answered)[index]
-      if (row !== undefined && isRetriable(row.errorCode)) row = await this.#askAgain(action, topic, partition, asked)
+      const { batch, response } = this.#filling(action, topic, partition)
+      const index = batch.push(target) - 1
+      let row = (await response)[index]
+      if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
       if (row === undefined) return unknown(name, undefined)
       check(row.errorCode, row.errorCode === ErrorCode.POLICY_VIOLATION ? delayProblemText(DelayProblem.tooLate) : null)
       return describe(topic, partition, row)
@@ -78,16 +78,16 @@ export class DelayedMessages {
   }
 
   /** The partition could not do it for this one message at that moment. */
-  async #askAgain (
+  async #retry (
     action: Action,
     topic: KnownTopic,
     partition: number,
-    asked: Asked
+    target: Target
   ): Promise<PendingRow | undefined> {
     return await retrying(this.#router.cluster.timeoutMs, async () => {
-      const { batch, answered } = this.#filling(action, topic, partition)
-      const index = batch.push(asked) - 1
-      const row = (await answered)[index]
+      const { batch, response } = this.#filling(action, topic, partition)
+      const index = batch.push(target) - 1
+      const row = (await response)[index]
       if (row !== undefined) check(row.errorCode)
       return row
     }, error => error instanceof BrokerError && error.canRetry)
@@ -104,14 +104,14 @@ export class DelayedMessages {
       : await this.#router.findByPrefix(name.topicPrefix)
   }
 
-  #filling (action: Action, topic: KnownTopic, partition: number): Load<Asked[], readonly PendingRow[]> {
-    const lanes = this.#lanes[action]
-    const lane = lanes.get(topic.id, partition) ??
-      lanes.add(
+  #filling (action: Action, topic: KnownTopic, partition: number): QueuedBatch<Target[], readonly PendingRow[]> {
+    const accumulators = this.#accumulators[action]
+    const accumulator = accumulators.get(topic.id, partition) ??
+      accumulators.add(
         topic.id,
         partition,
-        new Lane<Asked[], readonly PendingRow[]>(() => [], async (messages, outage) => {
-          const answer = await askPartition(
+        new SerialAccumulator<Target[], readonly PendingRow[]>(() => [], async (messages, outage) => {
+          const response = await requestPartition(
             this.#router,
             apis[action],
             topic,
@@ -119,11 +119,11 @@ export class DelayedMessages {
             {},
             outage
           )
-          return answer?.messages ?? []
+          return response?.messages ?? []
         }, this.#router.cluster.timeoutMs)
       )
-    const load = lane.filling
-    return load.batch.length < askedMax ? load : lane.next()
+    const queued = accumulator.filling
+    return queued.batch.length < targetsMax ? queued : accumulator.next()
   }
 }
 

@@ -170,7 +170,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { state, due } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
    */
   query (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
-    return this.#ask('query', message, undefined, options)
+    return this.#request('query', message, undefined, options)
   }
 
   /**
@@ -179,7 +179,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { state } = await delayed.cancel(id)
    */
   cancel (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
-    return this.#ask('cancel', message, undefined, options)
+    return this.#request('cancel', message, undefined, options)
   }
 
   /**
@@ -190,7 +190,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   reschedule (message: MessageName, at: Moment, options?: CallOptions): Promise<DelayedMessage> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
-    return this.#ask('reschedule', message, atMs, options)
+    return this.#request('reschedule', message, atMs, options)
   }
 
   /**
@@ -259,7 +259,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return unlessAborted(options?.signal, () => this.#parts.use(({ writer }) => writer.put(message, delay)))
   }
 
-  #ask (
+  #request (
     action: 'query' | 'cancel' | 'reschedule',
     name: MessageName,
     dueMs: number | undefined,
@@ -279,8 +279,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
-    if (loaded !== undefined && options?.signal === undefined) return loaded.messages.ask(action, place, dueMs)
-    return unlessAborted(options?.signal, () => this.#parts.use(({ messages }) => messages.ask(action, place, dueMs)))
+    if (loaded !== undefined && options?.signal === undefined) return loaded.messages.request(action, place, dueMs)
+    return unlessAborted(
+      options?.signal,
+      () => this.#parts.use(({ messages }) => messages.request(action, place, dueMs))
+    )
   }
 }
 

@@ -12,10 +12,10 @@ import type { Connection } from '../cluster/connection.ts'
 import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
-import { Lane, Lanes, type Load } from '../producer/accumulator.ts'
+import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
-import { askOwn } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 import { PartitionChoice } from '../producer/partitioner.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -37,7 +37,7 @@ interface Stored {
   readonly idPrefix: string
   readonly baseOffset: number
   /** Set if nothing was stored because of one message, at this place in the batch. */
-  readonly refusal: BrokerError | undefined
+  readonly rejection: BrokerError | undefined
   readonly badRecord: number
 }
 
@@ -52,7 +52,7 @@ export class DelayedWriter {
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #api: typeof delayedProduce | typeof halfPrepare
-  readonly #lanes = new Lanes<Batch, Stored>(() => {
+  readonly #accumulators = new Accumulators<Batch, Stored>(() => {
     this.#producer = undefined
   })
   readonly #headers = new HeaderBlock()
@@ -99,12 +99,12 @@ export class DelayedWriter {
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
       for (let round = 1;; round++) {
-        const { batch, answered } = this.#add(topic, named, message, delay)
+        const { batch, response } = this.#add(topic, named, message, delay)
         const index = batch.builder.count - 1
-        const { idPrefix, baseOffset, refusal, badRecord } = await answered
-        if (refusal === undefined) return { id: idPrefix + (baseOffset + index) }
+        const { idPrefix, baseOffset, rejection, badRecord } = await response
+        if (rejection === undefined) return { id: idPrefix + (baseOffset + index) }
         // What was refused because of another message goes with the next batch.
-        if (badRecord === index || round === roundsMax) throw refusal
+        if (badRecord === index || round === roundsMax) throw rejection
       }
     } finally {
       this.#admission.leave(bytes)
@@ -112,7 +112,7 @@ export class DelayedWriter {
   }
 
   /** Puts a message into the batch that fills, as its last one. */
-  #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): Load<Batch, Stored> {
+  #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): QueuedBatch<Batch, Stored> {
     const { header, value: when, ownId } = delay
     const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
     const headers = this.#headers.fill(message)
@@ -127,21 +127,22 @@ export class DelayedWriter {
     }
 
     const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
-    const lane = this.#lanes.get(topic.name, partition) ??
-      this.#lanes.add(topic.name, partition, this.#open(topic.name, partition))
+    const accumulator = this.#accumulators.get(topic.name, partition) ??
+      this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
     const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
-    let load = lane.filling
+    let queued = accumulator.filling
     if (
-      (ownId !== undefined && load.batch.ownIds === ownIdsMax) || !load.batch.builder.append(key, value, nowMs, headers)
+      (ownId !== undefined && queued.batch.ownIds === ownIdsMax) ||
+      !queued.batch.builder.append(key, value, nowMs, headers)
     ) {
-      load = lane.next()
-      load.batch.builder.append(key, value, nowMs, headers)
+      queued = accumulator.next()
+      queued.batch.builder.append(key, value, nowMs, headers)
     }
-    if (ownId !== undefined) load.batch.ownIds++
-    return load
+    if (ownId !== undefined) queued.batch.ownIds++
+    return queued
   }
 
-  #open (topic: string, partition: number): Lane<Batch, Stored> {
+  #open (topic: string, partition: number): SerialAccumulator<Batch, Stored> {
     const begin = (): Batch => ({
       builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
       ownIds: 0
@@ -150,13 +151,13 @@ export class DelayedWriter {
     let topicId = ''
     const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
       const { builder } = batch
-      const asked = this.#producer ??= this.#router.cluster.producerIdentity()
+      const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity()
       let attempts = 0
       try {
-        const identity = await inTimeFor(outage)(asked)
+        const identity = await inTimeFor(outage)(identityRequest)
         if (sequence.producer !== identity) sequence = new ProducerSequence(identity)
         let records = sequence.stamp(builder, Codec.none)
-        const stored = await this.#router.askLeader(topic, partition, true, async (connection, { id }) => {
+        const stored = await this.#router.requestLeader(topic, partition, true, async (connection, { id }) => {
           attempts++
           // A topic that was made anew has seen no batch of this producer.
           if (id !== topicId && sequence.next > 0) {
@@ -166,17 +167,17 @@ export class DelayedWriter {
           topicId = id
           return await this.#store(connection, topic, id, partition, records)
         }, outage)
-        if (stored.refusal === undefined) sequence.advance(builder.count)
+        if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
         if (isRejected(error) && !isForgotten(error)) throw error
         // The sequence numbers that the partition expects are unknown, so the next batch needs a new producer id.
-        if (this.#producer === asked) this.#producer = undefined
+        if (this.#producer === identityRequest) this.#producer = undefined
         if (!isRejected(error) || attempts > 1 || !mayBegin) throw error
       }
       return await store(batch, outage, false)
     }
-    return new Lane(begin, store, this.#router.cluster.timeoutMs)
+    return new SerialAccumulator(begin, store, this.#router.cluster.timeoutMs)
   }
 
   async #store (
@@ -187,14 +188,15 @@ export class DelayedWriter {
     records: Uint8Array
   ): Promise<Stored> {
     const request = {
-      timeoutMs: brokerTimeoutMs(this.#router.cluster.answerMs),
+      timeoutMs: brokerTimeoutMs(this.#router.cluster.responseTimeoutMs),
       topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }]
     }
-    const { errorCode, errorMessage, badRecord, baseOffset } = (await askOwn(connection, this.#api, request)).topics[0]!
+    const { errorCode, errorMessage, badRecord, baseOffset } = (await requestExtension(connection, this.#api, request))
+      .topics[0]!
       .partitions[0]!
-    const refusal = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
-    if (refusal !== undefined && badRecord < 0) throw refusal
-    return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, refusal, badRecord }
+    const rejection = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
+    if (rejection !== undefined && badRecord < 0) throw rejection
+    return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }
 }
 

@@ -2,12 +2,12 @@ import { formatAddress, type HostPort } from '../../base/address.ts'
 import { RingMQError } from './error.ts'
 
 /** There a broker waits for the end of a line, and does not answer. */
-const usualJobsPort = ':11300'
+const defaultJobsPort = ':11300'
 const jobsPortAdvice = "clients of beanstalkd use this port; name that for Kafka's clients, by default 9092"
 
 /** What to tell somebody who got no answer from one of these addresses (`HOST:PORT`), if that is no wonder. */
 export function silentPortAdvice (addresses: readonly string[]): string | undefined {
-  return addresses.some(address => address.endsWith(usualJobsPort)) ? jobsPortAdvice : undefined
+  return addresses.some(address => address.endsWith(defaultJobsPort)) ? jobsPortAdvice : undefined
 }
 
 /**

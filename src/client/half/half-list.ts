@@ -1,7 +1,7 @@
 /** Lists half messages that are not decided: partition by partition, in the order in which they were stored. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { halfState } from '../../protocol/apis/half-state.ts'
-import { askPartition } from '../cluster/partition-request.ts'
+import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { stateNames } from '../delayed/delayed-message.ts'
 import { messageIdPrefix } from '../delayed/message-id.ts'
@@ -34,7 +34,7 @@ export async function* listHalves (
 ): AsyncGenerator<HalfMessage, void, undefined> {
   for (const { index: partition } of topic.partitions) {
     for (let afterOffset = -1, isLast = false; !isLast;) {
-      const page = await askPartition(
+      const page = await requestPartition(
         router,
         halfState,
         topic,

@@ -22,7 +22,7 @@ import { RingMQError } from '../errors/error.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import { messageIdPrefix } from '../delayed/message-id.ts'
 import type { Handlers } from '../runs.ts'
-import { askOwn } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
 import type { CheckedMessage, Decision, TransactionState } from './transaction-state.ts'
 
@@ -35,8 +35,8 @@ export interface CheckOptions {
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
-type Question = RequestToWrite<typeof halfCheck>['topics']
-type Answer = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][number]
+type CheckRequest = RequestToWrite<typeof halfCheck>['topics']
+type CheckResult = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][number]
 
 /** Of the longest wait for an answer. After that the topics may have other leaders, or more partitions. */
 const waitShare = 0.5
@@ -56,7 +56,7 @@ export class TransactionChecks {
     this.#handlers = handlers
     this.#cluster = cluster
     this.#options = options
-    this.#roundMs = cluster.answerMs * waitShare
+    this.#roundMs = cluster.responseTimeoutMs * waitShare
   }
 
   /** Resolves when the client begins to close and the running checks have ended. */
@@ -70,8 +70,8 @@ export class TransactionChecks {
       try {
         const topics = await this.#cluster.existingTopics(this.#options.topics)
         const endMs = systemClock.monotonicMs() + this.#roundMs
-        const rounds = [...questionsOf(topics)].map(async ([node, question]) =>
-          await this.#askBroker(node, question, new Map(topics.map(topic => [topic.name, topic])), endMs)
+        const rounds = [...requestsOf(topics)].map(async ([node, request]) =>
+          await this.#pollBroker(node, request, new Map(topics.map(topic => [topic.name, topic])), endMs)
         )
         const isGood = (await Promise.all(rounds)).every(good => good)
         if (isGood && rounds.length > 0) {
@@ -88,9 +88,9 @@ export class TransactionChecks {
   }
 
   /** @returns false: it does not lead all that it was asked about, or cannot be asked */
-  async #askBroker (
+  async #pollBroker (
     node: number,
-    topics: Question,
+    topics: CheckRequest,
     known: ReadonlyMap<string, TopicInfo>,
     endMs: number
   ): Promise<boolean> {
@@ -98,24 +98,24 @@ export class TransactionChecks {
     try {
       for (let leftMs = endMs - systemClock.monotonicMs(); leftMs > 0; leftMs = endMs - systemClock.monotonicMs()) {
         const connection = await this.#connection(node)
-        const answer = await askOwn(connection, halfCheck, {
+        const response = await requestExtension(connection, halfCheck, {
           groupId,
           maxWaitMs: Math.ceil(leftMs),
           limit: messagesMax,
           topics
         })
-        const partitions = answer.topics.flatMap(({ name, partitions }) =>
+        const partitions = response.topics.flatMap(({ name, partitions }) =>
           partitions.map(partition => ({ topic: known.get(name)!, partition }))
         )
         await this.#handlers.track(async () => {
           await Promise.all(partitions.map(async ({ topic, partition }) => await this.#decideAll(topic, partition)))
         })
-        const refused = partitions.find(({ partition }) => partition.errorCode !== 0)
-        if (refused === undefined) {
+        const rejected = partitions.find(({ partition }) => partition.errorCode !== 0)
+        if (rejected === undefined) {
           this.#problem = ''
           continue
         }
-        const error = new BrokerError(refused.partition.errorCode, refused.partition.errorMessage)
+        const error = new BrokerError(rejected.partition.errorCode, rejected.partition.errorMessage)
         if (!error.canRetry) this.#report(error)
         return false
       }
@@ -137,7 +137,7 @@ export class TransactionChecks {
     return connection
   }
 
-  async #decideAll (topic: TopicInfo, { index: partition, messages, records }: Answer): Promise<void> {
+  async #decideAll (topic: TopicInfo, { index: partition, messages, records }: CheckResult): Promise<void> {
     if (records === null) return
     const { check, decide } = this.#options
     const received = [...messagesIn({ partition, offset: 0, end: Infinity, bytes: records })]
@@ -185,7 +185,7 @@ export class TransactionChecks {
 }
 
 /** What each broker is asked: about all partitions that it leads. */
-function questionsOf (topics: readonly TopicInfo[]): Map<number, Question> {
+function requestsOf (topics: readonly TopicInfo[]): Map<number, CheckRequest> {
   const led = topics.flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader }))
   )

@@ -42,11 +42,11 @@ export class TransactionParts {
 
   /** @param messageId  one that {@link parseMessageId} takes */
   async decide (messageId: string, decision: Decision): Promise<DelayedMessage> {
-    return await this.#messages.ask(decision, parseMessageId(messageId)!)
+    return await this.#messages.request(decision, parseMessageId(messageId)!)
   }
 
   /** Resolves when the client begins to close and the running checks have ended. */
-  async answerChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
+  async serveChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
     const checks = new TransactionChecks(this.#router.cluster, this.handlers, {
       ...options,
       decide: async (messageId, decision) => await this.decide(messageId, decision)

@@ -7,7 +7,7 @@
  *                                  \-> unknown, a crash, no connection -> some producer of the group: checkLocalTransaction
  * ```
  */
-import { cryptoChance, uuidHex } from '../../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import {
   allowedDuration,
   type Bytes,
@@ -112,7 +112,7 @@ export class TransactionProducer {
     this.#parts = load()
     const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
       await this.#check(transactionId, messageId, message)
-    this.#parts.then(async parts => await parts.answerChecks({ ...options, check })).catch(() => {}) // calls hear of it
+    this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {}) // calls hear of it
   }
 
   /**
@@ -128,7 +128,7 @@ export class TransactionProducer {
     options: SendOptions = {}
   ): Promise<TransactionResult> {
     const { group, topics, listener } = this.#options
-    const { transactionId = uuidHex(cryptoChance), checkAfter, signal } = options
+    const { transactionId = uuidHex(cryptoRandom), checkAfter, signal } = options
     const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)
     if (problem !== undefined) throw problem
     if (!topics.includes(message.topic)) {

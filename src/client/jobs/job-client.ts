@@ -17,7 +17,7 @@ import { retrying, startDeadline } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { JobLeader, jobsFeature } from './job-leader.ts'
 import { JobWaits } from './job-waits.ts'
-import { askOwn } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 
@@ -82,7 +82,7 @@ const tubesMax = 100_000
 /** How long a wait that was aborted still waits for the leader, whose response may bring jobs. */
 const abortMsMax = 2000
 /** What is refused with one of them is certainly not done. */
-const refusals: ReadonlySet<string> = new Set([
+const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -93,13 +93,13 @@ const unknownOutcome = 'the job queue changed its leader or did not commit in ti
 
 type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
 
-interface AskOptions<A extends JobApi> {
+interface RequestOptions<A extends JobApi> {
   /** Also after a request that may have had its effect; true by default. */
   readonly canRepeat?: boolean
   /** For a request that waits at the broker. It outlasts the call's deadline, as its response may bring jobs. */
   readonly connect?: (node: number) => Promise<Connection>
   /** Throws where something of the answer is to be asked again. */
-  readonly take?: (answer: ResponseToRead<A>) => void
+  readonly take?: (response: ResponseToRead<A>) => void
 }
 
 export class JobClient {
@@ -116,7 +116,7 @@ export class JobClient {
   /** Puts all of them or none. @returns their ids, in the same order; those of jobs that were there before have `isNew` false */
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
     const request = { jobs: jobs.map(({ uniqueId = '', ...job }) => ({ ...job, ownId: uniqueId })) }
-    const { ids, known } = await this.#ask(jobPut, () => request, {
+    const { ids, known } = await this.#request(jobPut, () => request, {
       canRepeat: request.jobs.every(({ ownId }) => ownId !== '')
     })
     const before = new Set(known)
@@ -132,7 +132,7 @@ export class JobClient {
     tubes: readonly string[],
     { limit = 1, token, waitMs = 0, signal }: ReserveJobs
   ): Promise<ClaimedJob[]> {
-    if (waitMs <= 0) return (await this.#ask(jobReserve, () => ({ tubes, limit, token }))).jobs
+    if (waitMs <= 0) return (await this.#request(jobReserve, () => ({ tubes, limit, token }))).jobs
     const endMs = systemClock.monotonicMs() + waitMs
     const leftMs = (): number => signal?.aborted === true ? 0 : Math.max(0, endMs - systemClock.monotonicMs())
     // A broker that hangs is noticed while others wait.
@@ -140,7 +140,7 @@ export class JobClient {
       tubes,
       limit,
       token,
-      maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.answerMs / 2))
+      maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.responseTimeoutMs / 2))
     })
     return await this.#waits.with(async connect => {
       let connection: Connection | undefined
@@ -148,7 +148,7 @@ export class JobClient {
       let cancel: (() => void) | undefined
       const endWait = (): void => {
         // On the same connection it cannot overtake the request.
-        connection?.ask(jobReserve, 0, { token, endsWait: true }).catch(() => {})
+        connection?.request(jobReserve, 0, { token, endsWait: true }).catch(() => {})
         cancel = startDeadline(systemClock.monotonicMs() + abortMsMax, () => {
           // The broker takes back what it has not sent when the connection ends.
           connection?.close()
@@ -158,7 +158,7 @@ export class JobClient {
       const options = { connect: async (node: number) => (connection = await connect(node)) }
       const wait = async (): Promise<ClaimedJob[]> => {
         for (;;) {
-          const { jobs } = await this.#ask(jobReserve, request, options)
+          const { jobs } = await this.#request(jobReserve, request, options)
           if (jobs.length > 0 || leftMs() === 0) return jobs
         }
       }
@@ -175,7 +175,7 @@ export class JobClient {
 
   /** Reserves a certain job, whatever its state is. Undefined: there is none with this id, or somebody has it. */
   async reserveOne (id: number, token: number): Promise<ClaimedJob | undefined> {
-    return (await this.#ask(jobReserve, () => ({ id, token }))).jobs[0]
+    return (await this.#request(jobReserve, () => ({ id, token }))).jobs[0]
   }
 
   /**
@@ -186,7 +186,7 @@ export class JobClient {
     const done: Array<{ isDone: boolean, isRepeated: boolean }> = []
     let open = [...jobs.keys()]
     let attempts = 0
-    await this.#ask(jobFinish, () => {
+    await this.#request(jobFinish, () => {
       // From the second one on, this call itself may have done it before.
       attempts++
       return {
@@ -209,30 +209,31 @@ export class JobClient {
 
   /** Returns a job without reserving it. */
   async find (id: number): Promise<SeenJob | undefined> {
-    return (await this.#ask(jobFind, () => ({ id, withBody: true }))).jobs.map(seen)[0]
+    return (await this.#request(jobFind, () => ({ id, withBody: true }))).jobs.map(seen)[0]
   }
 
   /** Returns up to 1,000 jobs that leave a state of a tube first, without reserving them. Of large ones there are fewer, but at least one. */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
-    return (await this.#ask(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs.map(
-      seen
-    )
+    return (await this.#request(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs
+      .map(
+        seen
+      )
   }
 
   /** Returns what is in each tube, of up to 100,000, or in this one if it is there. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
-    return (await this.#ask(jobTubes, () => ({ tube, limit: tubesMax }))).tubes
+    return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }))).tubes
   }
 
   /** Makes buried jobs ready, or delayed ones if none is buried. @returns how many */
   async kick (tube: string, limit: number): Promise<number> {
-    return (await this.#ask(jobTubes, () => ({ tube, kick: limit }), { canRepeat: false })).kicked
+    return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { canRepeat: false })).kicked
   }
 
   /** None of the tube's jobs is given out for so long; 0 ends a pause. @returns false: there is no such tube */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
     try {
-      await this.#ask(jobTubes, () => ({ tube, pauseMs }))
+      await this.#request(jobTubes, () => ({ tube, pauseMs }))
       return true
     } catch (error) {
       if (error instanceof BrokerError && error.code === errorName(ErrorCode.RESOURCE_NOT_FOUND)) return false
@@ -240,31 +241,36 @@ export class JobClient {
     }
   }
 
-  async #ask<A extends JobApi> (
+  async #request<A extends JobApi> (
     api: A,
     request: () => RequestToWrite<A>,
-    { canRepeat = true, connect, take }: AskOptions<A> = {}
+    { canRepeat = true, connect, take }: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const leader = this.#leader
     let isSent = false
-    return await retrying(this.#cluster.timeoutMs, async inTime => {
-      isSent = false
-      const node = await inTime(leader.find())
-      try {
-        const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
-        isSent = true
-        const asking = leader.watch(node, askOwn(connection, api, request(), jobsFeature))
-        // At the deadline the call fails with its previous error, which may say that nothing was done.
-        const answer = await (canRepeat && connect === undefined ? inTime(asking) : asking)
-        const isUnknown = !canRepeat && answer.errorCode === ErrorCode.REQUEST_TIMED_OUT
-        check(answer.errorCode, answer.errorMessage ?? (isUnknown ? unknownOutcome : null))
-        take?.(answer)
-        return answer
-      } catch (error) {
-        leader.doubt(node)
-        throw error
-      }
-    }, error => error instanceof RingMQError && error.canRetry && (canRepeat || !isSent || refusals.has(error.code)))
+    return await retrying(
+      this.#cluster.timeoutMs,
+      async inTime => {
+        isSent = false
+        const node = await inTime(leader.find())
+        try {
+          const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
+          isSent = true
+          const inFlight = leader.watch(node, requestExtension(connection, api, request(), jobsFeature))
+          // At the deadline the call fails with its previous error, which may say that nothing was done.
+          const response = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
+          const isUnknown = !canRepeat && response.errorCode === ErrorCode.REQUEST_TIMED_OUT
+          check(response.errorCode, response.errorMessage ?? (isUnknown ? unknownOutcome : null))
+          take?.(response)
+          return response
+        } catch (error) {
+          leader.invalidate(node)
+          throw error
+        }
+      },
+      error =>
+        error instanceof RingMQError && error.canRetry && (canRepeat || !isSent || rejectionCodes.has(error.code))
+    )
   }
 }
 

@@ -8,7 +8,7 @@ import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
-import { askOwn, type OwnFeature } from '../cluster/extension-apis.ts'
+import { requestExtension, type OwnFeature } from '../cluster/extension-apis.ts'
 
 export const jobsFeature: OwnFeature = { name: 'job queue', level: jobsTopic.level }
 
@@ -31,7 +31,7 @@ export class JobLeader {
   #finding: Promise<number> | undefined
   readonly #watched = new Set<Watched>()
   /** Replicas that have not responded to a check yet. */
-  readonly #asked = new Set<number>()
+  readonly #inFlight = new Set<number>()
   #checks = 0
   #timer: NodeJS.Timeout | undefined
 
@@ -48,7 +48,7 @@ export class JobLeader {
   }
 
   /** A request to this broker has failed, so the next one looks the leader up. */
-  doubt (node: number): void {
+  invalidate (node: number): void {
     if (node === this.#node) this.#node = noLeader
   }
 
@@ -75,7 +75,7 @@ export class JobLeader {
     if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
     // Whichever broker is asked first has the queue made.
     if (topic === undefined) {
-      const { errorCode, errorMessage } = await askOwn(await this.#cluster.any(), jobTubes, {}, jobsFeature)
+      const { errorCode, errorMessage } = await requestExtension(await this.#cluster.any(), jobTubes, {}, jobsFeature)
       check(errorCode, errorMessage)
     }
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
@@ -94,15 +94,15 @@ export class JobLeader {
     }
     const slow = [...this.#watched].filter(({ isSlow }) => isSlow)
     for (const watched of this.#watched) watched.isSlow = true
-    const others = this.#partition?.replicas.filter(node => node !== this.#node && !this.#asked.has(node)) ?? []
+    const others = this.#partition?.replicas.filter(node => node !== this.#node && !this.#inFlight.has(node)) ?? []
     if (slow.length === 0 || others.length === 0) return
     const node = others[this.#checks++ % others.length]!
-    this.#asked.add(node)
+    this.#inFlight.add(node)
     // A check that fails says nothing about the leader, and the requests have deadlines of their own.
-    this.#askReplica(node).catch(() => {}).finally(() => this.#asked.delete(node))
+    this.#probeReplica(node).catch(() => {}).finally(() => this.#inFlight.delete(node))
   }
 
-  async #askReplica (node: number): Promise<void> {
+  async #probeReplica (node: number): Promise<void> {
     const [topic] = await this.#cluster.existingTopics([jobsTopic.name], await this.#cluster.to(node))
     const partition = topic?.partitions[0]
     if (partition === undefined || partition.leader === noLeader) return

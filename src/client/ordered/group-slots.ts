@@ -7,7 +7,7 @@ import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import { checkTopic } from '../errors/broker-error.ts'
 import { retrying } from '../deadlines.ts'
-import { askOwn, orderedMessages } from '../cluster/extension-apis.ts'
+import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
 /** Told once. */
@@ -24,7 +24,7 @@ interface TopicSlots {
   /** By slot, in the order of the calls. Their messages are counted by who sends them, which bounds them. */
   readonly waiting: Map<number, Waiter[]>
   /** Slots for the next question. */
-  toAsk: number[]
+  toRequest: number[]
 }
 
 const topicsMax = 1000
@@ -71,31 +71,31 @@ export class GroupSlots {
       return
     }
     slots.waiting.set(slot, [waiter])
-    if (slots.toAsk.push(slot) === 1) {
+    if (slots.toRequest.push(slot) === 1) {
       setImmediate(() => {
-        this.#ask(topic, slots).catch(() => {})
+        this.#request(topic, slots).catch(() => {})
       }) // it tells who waits
     }
   }
 
-  async #ask (name: string, slots: TopicSlots): Promise<void> {
-    const asked = slots.toAsk
-    slots.toAsk = []
+  async #request (name: string, slots: TopicSlots): Promise<void> {
+    const requested = slots.toRequest
+    slots.toRequest = []
     const take = (slot: number): readonly Waiter[] => {
       const waiters = slots.waiting.get(slot)!
       slots.waiting.delete(slot)
       return waiters
     }
     try {
-      const { id, partitions } = await this.#partitionsOf(name, asked)
+      const { id, partitions } = await this.#partitionsOf(name, requested)
       if (slots.id !== id) slots.partitions.fill(unknown)
       slots.id = id
-      for (const [i, slot] of asked.entries()) {
+      for (const [i, slot] of requested.entries()) {
         slots.partitions[slot] = partitions[i]!
         for (const waiter of take(slot)) waiter.found(partitions[i]!)
       }
     } catch (error) {
-      for (const slot of asked) for (const waiter of take(slot)) waiter.failed(error)
+      for (const slot of requested) for (const waiter of take(slot)) waiter.failed(error)
     }
   }
 
@@ -112,7 +112,7 @@ export class GroupSlots {
       const connection = await inTime(cluster.any())
       const request = { topicId: id.replaceAll('-', ''), slots }
       const { errorCode, errorMessage, partitions } = await inTime(
-        askOwn(connection, orderedSlots, request, orderedMessages)
+        requestExtension(connection, orderedSlots, request, orderedMessages)
       )
       checkTopic(name, errorCode, errorMessage)
       return { id, partitions }
@@ -133,7 +133,7 @@ export class GroupSlots {
       id,
       partitions: new Uint16Array(slotCount).fill(unknown),
       waiting: new Map(),
-      toAsk: []
+      toRequest: []
     }
     this.#topics.set(name, slots)
     return slots

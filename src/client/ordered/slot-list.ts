@@ -3,7 +3,7 @@ import { slotOf } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
-import { askOwn, orderedMessages } from '../cluster/extension-apis.ts'
+import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 
 /** How the message groups of a topic are spread. */
 export interface OrderedTopic {
@@ -20,7 +20,7 @@ export interface PlacedGroup {
 }
 
 async function partitionsOf (cluster: Cluster, name: string): Promise<readonly number[]> {
-  const { errorCode, errorMessage, partitions } = await askOwn(
+  const { errorCode, errorMessage, partitions } = await requestExtension(
     await cluster.any(),
     orderedSlots,
     { name, slots: [] },

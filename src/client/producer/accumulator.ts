@@ -12,38 +12,38 @@
 import { systemClock } from '../../base/clock.ts'
 import { fillingShare, hasTimeToRetry, isRetriable, type Outage } from '../deadlines.ts'
 
-export interface Load<Batch, Answer> {
+export interface QueuedBatch<Batch, Result> {
   readonly batch: Batch
-  readonly answered: Promise<Answer>
+  readonly response: Promise<Result>
 }
 
 /** Takes calls for one partition. Whoever puts something into a batch waits for its answer. */
-export interface BatchLane<Batch, Answer> {
+export interface Accumulator<Batch, Result> {
   readonly isIdle: boolean
   /** What takes calls now. */
-  readonly filling: Load<Batch, Answer>
+  readonly filling: QueuedBatch<Batch, Result>
   /** Begins another batch: the one that fills is full. */
-  next(): Load<Batch, Answer>
+  next(): QueuedBatch<Batch, Result>
 }
 
-interface OpenLoad<Batch, Answer> extends Load<Batch, Answer> {
-  readonly resolve: (answer: Promise<Answer>) => void
+interface UnsentBatch<Batch, Result> extends QueuedBatch<Batch, Result> {
+  readonly resolve: (response: Promise<Result>) => void
   readonly deadlineMs: number
 }
 
-type Send<Batch, Answer> = (batch: Batch, outage: Outage | undefined) => Promise<Answer>
+type Send<Batch, Result> = (batch: Batch, outage: Outage | undefined) => Promise<Result>
 
-export class Lane<Batch, Answer> implements BatchLane<Batch, Answer> {
+export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Result> {
   readonly #begin: () => Batch
-  readonly #send: Send<Batch, Answer>
+  readonly #send: Send<Batch, Result>
   readonly #timeoutMs: number
   /** Those that have not left yet, the last one fills. Callers bound how much waits here. */
-  readonly #loads: Array<OpenLoad<Batch, Answer>> = []
+  readonly #queue: Array<UnsentBatch<Batch, Result>> = []
   #isSending = false
-  #filling: Load<Batch, Answer> | undefined
+  #filling: QueuedBatch<Batch, Result> | undefined
   #fillingTimer: NodeJS.Timeout | undefined
 
-  constructor (begin: () => Batch, send: Send<Batch, Answer>, timeoutMs = Infinity) {
+  constructor (begin: () => Batch, send: Send<Batch, Result>, timeoutMs = Infinity) {
     this.#timeoutMs = timeoutMs
     this.#begin = begin
     this.#send = send
@@ -53,24 +53,24 @@ export class Lane<Batch, Answer> implements BatchLane<Batch, Answer> {
     return !this.#isSending
   }
 
-  get filling (): Load<Batch, Answer> {
+  get filling (): QueuedBatch<Batch, Result> {
     return this.#filling ?? this.next()
   }
 
-  next (): Load<Batch, Answer> {
-    const { promise: answered, resolve } = Promise.withResolvers<Answer>()
-    answered.catch(() => {}) // its callers hear of it
-    const load = { batch: this.#begin(), answered, resolve, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs }
-    this.#loads.push(load)
+  next (): QueuedBatch<Batch, Result> {
+    const { promise: response, resolve } = Promise.withResolvers<Result>()
+    response.catch(() => {}) // its callers hear of it
+    const queued = { batch: this.#begin(), response, resolve, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs }
+    this.#queue.push(queued)
     this.#stopFilling()
-    this.#filling = load
+    this.#filling = queued
     if (!this.#isSending) {
       this.#isSending = true
       setImmediate(() => this.#sendNext())
     } else if (this.#timeoutMs < Infinity) {
       this.#fillingTimer = setTimeout(() => this.#stopFilling(), this.#timeoutMs * fillingShare)
     }
-    return load
+    return queued
   }
 
   #stopFilling (): void {
@@ -80,25 +80,25 @@ export class Lane<Batch, Answer> implements BatchLane<Batch, Answer> {
 
   /** @param failure  of the batch before, if that has met an outage */
   #sendNext (failure?: unknown): void {
-    const load = this.#loads.shift()
-    if (load === undefined) {
+    const queued = this.#queue.shift()
+    if (queued === undefined) {
       this.#isSending = false
       return
     }
-    if (load === this.#filling) this.#stopFilling()
-    const outage = failure === undefined ? undefined : { failure, deadlineMs: load.deadlineMs }
+    if (queued === this.#filling) this.#stopFilling()
+    const outage = failure === undefined ? undefined : { failure, deadlineMs: queued.deadlineMs }
     const isExpired = outage !== undefined && !hasTimeToRetry(outage.deadlineMs)
-    const answer = isExpired ? Promise.reject(failure) : this.#send(load.batch, outage)
-    load.resolve(answer)
-    answer.then(() => this.#sendNext(), error => this.#sendNext(isRetriable(error) ? error : undefined))
+    const response = isExpired ? Promise.reject(failure) : this.#send(queued.batch, outage)
+    queued.resolve(response)
+    response.then(() => this.#sendNext(), error => this.#sendNext(isRetriable(error) ? error : undefined))
   }
 }
 
-const lanesMax = 10_000
+const accumulatorsMax = 10_000
 
-/** The lanes of partitions. Beyond {@link lanesMax} those without work are dropped. */
-export class Lanes<Batch, Answer, L extends BatchLane<Batch, Answer> = Lane<Batch, Answer>> {
-  readonly #lanes = new Map<string, Array<L | undefined>>()
+/** The lanes of partitions. Beyond {@link accumulatorsMax} those without work are dropped. */
+export class Accumulators<Batch, Result, L extends Accumulator<Batch, Result> = SerialAccumulator<Batch, Result>> {
+  readonly #accumulators = new Map<string, Array<L | undefined>>()
   readonly #dropped: () => void
   #count = 0
 
@@ -109,30 +109,32 @@ export class Lanes<Batch, Answer, L extends BatchLane<Batch, Answer> = Lane<Batc
 
   /** @param topic  its name or its id, but always the same of the two */
   get (topic: string, partition: number): L | undefined {
-    return this.#lanes.get(topic)?.[partition]
+    return this.#accumulators.get(topic)?.[partition]
   }
 
-  add (topic: string, partition: number, lane: L): L {
-    if (this.#count >= lanesMax) this.#dropIdle()
-    const lanes = this.#lanes.get(topic) ?? []
-    this.#lanes.set(topic, lanes)
+  add (topic: string, partition: number, accumulator: L): L {
+    if (this.#count >= accumulatorsMax) this.#dropIdle()
+    const accumulators = this.#accumulators.get(topic) ?? []
+    this.#accumulators.set(topic, accumulators)
     this.#count++
-    lanes[partition] = lane
-    return lane
+    accumulators[partition] = accumulator
+    return accumulator
   }
 
   get all (): L[] {
-    return [...this.#lanes.values()].flatMap(lanes => lanes.filter(lane => lane !== undefined))
+    return [...this.#accumulators.values()].flatMap(accumulators =>
+      accumulators.filter(accumulator => accumulator !== undefined)
+    )
   }
 
   #dropIdle (): void {
     this.#count = 0
-    for (const [topic, lanes] of this.#lanes) {
-      const busy = lanes.map(lane => lane?.isIdle === true ? undefined : lane)
-      const count = busy.filter(lane => lane !== undefined).length
+    for (const [topic, accumulators] of this.#accumulators) {
+      const busy = accumulators.map(accumulator => accumulator?.isIdle === true ? undefined : accumulator)
+      const count = busy.filter(accumulator => accumulator !== undefined).length
       this.#count += count
-      if (count === 0) this.#lanes.delete(topic)
-      else this.#lanes.set(topic, busy)
+      if (count === 0) this.#accumulators.delete(topic)
+      else this.#accumulators.set(topic, busy)
     }
     this.#dropped()
   }

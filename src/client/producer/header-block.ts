@@ -51,7 +51,7 @@ export class HeaderBlock {
     if (typeof value === 'string') this.#text(value)
     else {
       const length = value?.length ?? -1
-      this.#makeRoom(varintLength(length) + Math.max(length, 0))
+      this.#ensureCapacity(varintLength(length) + Math.max(length, 0))
       this.#length = writeVarint(length, this.#bytes, this.#length)
       if (value !== null) this.#bytes.set(value, this.#length)
       this.#length += Math.max(length, 0)
@@ -61,12 +61,12 @@ export class HeaderBlock {
 
   #text (text: string): void {
     const length = Buffer.byteLength(text)
-    this.#makeRoom(varintLength(length) + length)
+    this.#ensureCapacity(varintLength(length) + length)
     this.#length = writeVarint(length, this.#bytes, this.#length)
     this.#length += this.#bytes.write(text, this.#length)
   }
 
-  #makeRoom (bytes: number): void {
+  #ensureCapacity (bytes: number): void {
     if (this.#length + bytes <= this.#bytes.length) return
     const larger = Buffer.allocUnsafeSlow(Math.max(this.#length + bytes, 2 * this.#bytes.length))
     larger.set(this.#bytes.subarray(0, this.#length))

@@ -4,7 +4,7 @@ import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'
-import type { BatchLane, Load } from './accumulator.ts'
+import type { Accumulator, QueuedBatch } from './accumulator.ts'
 import {
   type RawSend,
   namedPartition,
@@ -13,24 +13,24 @@ import {
   SendBatchError,
   type SentMessage
 } from './message-to-send.ts'
-import type { BatchAnswer } from './open-batch.ts'
+import type { BatchResponse } from './open-batch.ts'
 import { PartitionChoice } from './partitioner.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
 
-type MessageLane = BatchLane<BatchBuilder, BatchAnswer>
+type MessageAccumulator = Accumulator<BatchBuilder, BatchResponse>
 
 /** A message in a batch that is not answered for yet. */
 interface Placed {
-  readonly load: Load<BatchBuilder, BatchAnswer>
+  readonly queued: QueuedBatch<BatchBuilder, BatchResponse>
   /** Its offset is the message's place in the batch, until the batch is answered for. */
   readonly sent: { readonly topic: string, readonly partition: number, offset: number }
 }
 
 export interface MessageWriterOptions {
   readonly settings: BatchSettings
-  readonly laneOf: (topic: KnownTopic, partition: number) => MessageLane
+  readonly accumulatorOf: (topic: KnownTopic, partition: number) => MessageAccumulator
   /** What is sent belongs to a call that was let in before: see {@link Admission.enter}. */
   readonly isPart: boolean
   /** Takes the messages that have a `delay`. */
@@ -76,9 +76,11 @@ export class MessageWriter {
     const bytes = sizeOf(message)
     this.#admission.enter(bytes, isPart)
     try {
-      const { load, sent } = this.#placeAtOnce(message) ?? (await this.#placeLater([message]))[0]!
-      const answer = await load.answered
-      sent.offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset)
+      const { queued, sent } = this.#placeAtOnce(message) ?? (await this.#placeLater([message]))[0]!
+      const response = await queued.response
+      sent.offset = typeof response === 'number'
+        ? offsetFrom(response, sent.offset)
+        : await offsetIn(response, sent.offset)
       return sent
     } finally {
       this.#admission.leave(bytes)
@@ -217,13 +219,13 @@ export class MessageWriter {
     const chosen = namedPartition(message, partitioner) ?? this.#choice.choose(topic, key)
     const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
     const block = headers === undefined ? undefined : this.#headers.fill(message)
-    const lane = this.#options.laneOf(topic, chosen)
-    let load = lane.filling
-    if (!load.batch.append(key, value, timestampMs, block)) {
-      load = lane.next()
-      load.batch.append(key, value, timestampMs, block)
+    const accumulator = this.#options.accumulatorOf(topic, chosen)
+    let queued = accumulator.filling
+    if (!queued.batch.append(key, value, timestampMs, block)) {
+      queued = accumulator.next()
+      queued.batch.append(key, value, timestampMs, block)
     }
-    return { load, sent: { topic: topic.name, partition: chosen, offset: load.batch.count - 1 } }
+    return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
 }
 
@@ -237,16 +239,16 @@ async function locate (
 ): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
   const results: Array<SentMessage | Error> = []
   let hasFailed = false
-  let last: Placed['load'] | undefined
-  let answer: BatchAnswer | Error = -1
-  for (const { load, sent } of placed) {
-    if (load !== last) answer = await load.answered.catch(asError)
-    last = load
-    const offset = typeof answer === 'number'
-      ? offsetFrom(answer, sent.offset)
-      : answer instanceof Error
-      ? answer
-      : await offsetIn(answer, sent.offset).catch(asError)
+  let last: Placed['queued'] | undefined
+  let response: BatchResponse | Error = -1
+  for (const { queued, sent } of placed) {
+    if (queued !== last) response = await queued.response.catch(asError)
+    last = queued
+    const offset = typeof response === 'number'
+      ? offsetFrom(response, sent.offset)
+      : response instanceof Error
+      ? response
+      : await offsetIn(response, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
     else hasFailed = true
     results.push(typeof offset === 'number' ? sent : offset)
@@ -266,8 +268,8 @@ const asError = (error: Error): Error => error
 const offsetFrom = (baseOffset: number, index: number): number => baseOffset < 0 ? -1 : baseOffset + index
 
 /** Of a message in a batch that may have been split. */
-async function offsetIn (answer: BatchAnswer, index: number): Promise<number> {
-  if (typeof answer === 'number') return offsetFrom(answer, index)
-  const { first, count, second } = answer
+async function offsetIn (response: BatchResponse, index: number): Promise<number> {
+  if (typeof response === 'number') return offsetFrom(response, index)
+  const { first, count, second } = response
   return index < count ? await offsetIn(await first, index) : await offsetIn(await second, index - count)
 }

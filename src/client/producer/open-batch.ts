@@ -3,20 +3,20 @@ import type { BatchBuilder } from './batch-builder.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { hasTimeToRetry, isRetriable } from '../deadlines.ts'
-import type { Load } from './accumulator.ts'
+import type { QueuedBatch } from './accumulator.ts'
 
 /** Where the first message of a batch is, -1 if nobody says; or the two batches that it became. */
-export type BatchAnswer = number | Split
+export type BatchResponse = number | Split
 
 interface Split {
-  readonly first: Promise<BatchAnswer>
+  readonly first: Promise<BatchResponse>
   /** Messages in the first one. */
   readonly count: number
-  readonly second: Promise<BatchAnswer>
+  readonly second: Promise<BatchResponse>
 }
 
-export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
-  readonly resolve: (answer: BatchAnswer) => void
+export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
+  readonly resolve: (response: BatchResponse) => void
   readonly reject: (error: unknown) => void
   /** It takes no more records. */
   isFull: boolean
@@ -32,8 +32,8 @@ export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
   /** The place of a message because of which the broker refused all. */
   badRecord: number | undefined
   /** An attempt failed that may have stored it. */
-  isUnsure: boolean
-  hasBegunAnew: boolean
+  mayBeStored: boolean
+  hasNewEpoch: boolean
 }
 
 /** Refusals that may end, and that come before anything is written. */
@@ -44,11 +44,11 @@ const unstored: ReadonlySet<string> = new Set([
 ])
 
 export function openBatch (batch: BatchBuilder): OpenBatch {
-  const { promise: answered, resolve, reject } = Promise.withResolvers<BatchAnswer>()
-  answered.catch(() => {}) // its callers hear of it
+  const { promise: response, resolve, reject } = Promise.withResolvers<BatchResponse>()
+  response.catch(() => {}) // its callers hear of it
   return {
     batch,
-    answered,
+    response,
     resolve,
     reject,
     isFull: false,
@@ -58,15 +58,15 @@ export function openBatch (batch: BatchBuilder): OpenBatch {
     deadlineMs: undefined,
     failure: undefined,
     badRecord: undefined,
-    isUnsure: false,
-    hasBegunAnew: false
+    mayBeStored: false,
+    hasNewEpoch: false
   }
 }
 
 /** Resolves when a batch is answered for with all that it was split into, whatever the answer. */
-export async function settled (answered: Promise<BatchAnswer>): Promise<void> {
-  const answer = await answered.catch(() => -1)
-  if (typeof answer === 'object') await Promise.all([settled(answer.first), settled(answer.second)])
+export async function settled (response: Promise<BatchResponse>): Promise<void> {
+  const reply = await response.catch(() => -1)
+  if (typeof reply === 'object') await Promise.all([settled(reply.first), settled(reply.second)])
 }
 
 /** Whether there is hope, and time, for another attempt. @param isNumbered  it may come twice */

@@ -25,10 +25,10 @@ import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from '../deadlines.ts'
-import { tellOfRetry } from '../tracing/diagnostics.ts'
+import { publishRetry } from '../tracing/diagnostics.ts'
 import { RingMQError } from '../errors/error.ts'
-import type { BatchLane, Load } from './accumulator.ts'
-import { type BatchAnswer, canRepeat, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
+import type { Accumulator, QueuedBatch } from './accumulator.ts'
+import { type BatchResponse, canRepeat, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -55,24 +55,24 @@ export interface PartitionWriterOptions {
 }
 
 /** So many batches of a producer a partition recognises when they come again. */
-const underWayMax = 5
+const inFlightMax = 5
 /** Of the largest batch that a topic takes: compression can make one longer. */
 const usableShare = 0.95
 /** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
-const noAnswer = (acks: number): ProduceResult => ({
+const noResponse = (acks: number): ProduceResult => ({
   errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
   errorMessage: null,
   baseOffset: -1,
   recordErrors: []
 })
 
-export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
+export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse> {
   readonly #router: TopicRouter
   readonly #options: PartitionWriterOptions
   /** Those that are not answered for, the oldest first. The last one may fill. */
   #batches: OpenBatch[] = []
   /** How many of them, from the first on, were sent over this connection and have no answer. */
-  #underWay = 0
+  #inFlight = 0
   #connection: Connection | undefined
   #hasFailed = false
   /** Failed attempts since the last batch was stored, and the error of the last one. */
@@ -103,12 +103,12 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   }
 
   /** What takes records now; undefined: nothing, until {@link next}. */
-  get open (): Load<BatchBuilder, BatchAnswer> | undefined {
+  get open (): QueuedBatch<BatchBuilder, BatchResponse> | undefined {
     const last = this.#batches.at(-1)
     return last?.isFull === true ? undefined : last
   }
 
-  get filling (): Load<BatchBuilder, BatchAnswer> {
+  get filling (): QueuedBatch<BatchBuilder, BatchResponse> {
     const last = this.#batches.at(-1)
     return last === undefined || last.isFull || this.#isStale(last) ? this.next() : last
   }
@@ -119,7 +119,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     return deadlineMs - systemClock.monotonicMs() < this.#router.cluster.timeoutMs * (1 - fillingShare)
   }
 
-  next (): Load<BatchBuilder, BatchAnswer> {
+  next (): QueuedBatch<BatchBuilder, BatchResponse> {
     this.close()
     this.#spares ??= this.#restingSpares?.deref() ?? []
     const builder = this.#spares.pop() ?? new BatchBuilder(this.#batchBytes())
@@ -149,7 +149,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   /** Sends what has gathered, and resolves when all is answered that came until now. */
   async flush (): Promise<void> {
     this.push()
-    await Promise.all(this.#batches.map(async ({ answered }) => await settled(answered)))
+    await Promise.all(this.#batches.map(async ({ response }) => await settled(response)))
   }
 
   #batchBytes (): number {
@@ -179,14 +179,14 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
         this.#hasFailed = true
         this.#lastFailure = error
         this.#giveUp(this.#batches.filter(batch => !canRepeat(batch, error, true)), error)
-        if (this.#batches.length > 0) tellOfRetry(error)
+        if (this.#batches.length > 0) publishRetry(error)
         continue
       }
       const { promise: stopped, resolve } = Promise.withResolvers<void>()
       this.#whenStopped = resolve
       this.#send()
       await stopped
-      if (this.#hasFailed) this.#judge()
+      if (this.#hasFailed) this.#handleFailure()
     }
     this.#restingSpares = new WeakRef(this.#spares!)
     this.#spares = undefined
@@ -209,23 +209,23 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     const connection = this.#connection
     if (connection === undefined) return
     // Without numbers a batch could overtake one that is sent again.
-    const most = this.#options.acks === -1 ? underWayMax : 1
-    while (!this.#hasFailed && this.#underWay < most) {
-      const batch = this.#batches[this.#underWay]
-      if (batch === undefined || !(batch.isFull || (batch.isDue && this.#underWay === 0))) break
+    const most = this.#options.acks === -1 ? inFlightMax : 1
+    while (!this.#hasFailed && this.#inFlight < most) {
+      const batch = this.#batches[this.#inFlight]
+      if (batch === undefined || !(batch.isFull || (batch.isDue && this.#inFlight === 0))) break
       if (connection.isOpen) this.#store(batch, connection)
       else {
         this.#hasFailed = true
         this.#lastFailure = new ConnectionError(connection.address, 'ENDED')
       }
     }
-    if (this.#underWay > 0 || (this.#batches.length > 0 && !this.#hasFailed)) return
+    if (this.#inFlight > 0 || (this.#batches.length > 0 && !this.#hasFailed)) return
     this.#connection = undefined
     this.#whenStopped()
   }
 
   #store (batch: OpenBatch, connection: Connection): void {
-    this.#underWay++
+    this.#inFlight++
     batch.isFull = true
     let stored = this.#produce(batch, connection)
     if (this.#failures > 0) {
@@ -237,18 +237,18 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
       this.#failures = 0
       this.#batches.splice(this.#batches.indexOf(batch), 1)
       batch.resolve(baseOffset)
-      if (this.#spares!.length < underWayMax) this.#spares!.push(batch.batch)
-      this.#answered()
+      if (this.#spares!.length < inFlightMax) this.#spares!.push(batch.batch)
+      this.#onResponse()
     }, error => {
       this.#hasFailed = true
       batch.failure = this.#lastFailure = error
-      batch.isUnsure ||= mayBeStored(error)
-      this.#answered()
+      batch.mayBeStored ||= mayBeStored(error)
+      this.#onResponse()
     })
   }
 
-  #answered (): void {
-    this.#underWay--
+  #onResponse (): void {
+    this.#inFlight--
     this.#send()
   }
 
@@ -261,11 +261,11 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
       batch.records = this.#sequence.stamp(builder, codecFor(builder, this.#options))
       this.#sequence.advance(builder.count)
     }
-    const timeoutMs = brokerTimeoutMs(this.#router.cluster.answerMs)
+    const timeoutMs = brokerTimeoutMs(this.#router.cluster.responseTimeoutMs)
     const { onDuplicates } = this.#options
     const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } =
-      await produceBatch(connection, options, batch.records) ?? noAnswer(acks)
+      await produceBatch(connection, options, batch.records) ?? noResponse(acks)
     // It came again, and so late that the partition does not know any more where it is.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
@@ -275,14 +275,14 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   }
 
   /** Decides after a failure, when nothing is under way. */
-  #judge (): void {
+  #handleFailure (): void {
     const [first] = this.#batches
     if (first?.failure === undefined) return
     const { failure, badRecord, batch: { count } } = first
-    if (canRepeat(first, failure, this.#options.acks === -1)) return tellOfRetry(failure)
-    if (first.isUnsure || this.#options.stopsAtFailure === true) this.#giveUp([first], failure)
-    else if (isForgotten(failure) && !first.hasBegunAnew) {
-      first.hasBegunAnew = true
+    if (canRepeat(first, failure, this.#options.acks === -1)) return publishRetry(failure)
+    if (first.mayBeStored || this.#options.stopsAtFailure === true) this.#giveUp([first], failure)
+    else if (isForgotten(failure) && !first.hasNewEpoch) {
+      first.hasNewEpoch = true
       this.#renumber(true)
     } else if (badRecord !== undefined && count > 1) this.#split(first, Math.min(Math.max(badRecord, 1), count - 1))
     else this.#giveUp([first], failure)
@@ -298,7 +298,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     this.#batches.splice(0, 1, first, second)
     this.#sequence.next = batch.sequence
     this.#renumber()
-    batch.resolve({ first: first.answered, count, second: second.answered })
+    batch.resolve({ first: first.response, count, second: second.response })
   }
 
   /** The others go on. @param batches  from the first one on */
@@ -307,21 +307,21 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     if (first === undefined) return
     if (first.records !== undefined) this.#sequence.next = first.sequence
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
-    for (const batch of given) if (!batch.isUnsure) batch.reject(failure)
-    this.#batches = this.#batches.filter(batch => batch.isUnsure || !given.has(batch))
+    for (const batch of given) if (!batch.mayBeStored) batch.reject(failure)
+    this.#batches = this.#batches.filter(batch => batch.mayBeStored || !given.has(batch))
     this.#renumber()
   }
 
   /**
    * Gives new numbers to all batches. Those that may be stored cannot have others, so nobody will know what became of them.
-   * @param isAnew  in the next epoch
+   * @param isNewEpoch  in the next epoch
    */
-  #renumber (isAnew = false): void {
-    const unsure = this.#batches.filter(({ isUnsure }) => isUnsure)
-    for (const { failure, reject } of unsure) reject(this.#unknown(failure))
-    this.#batches = this.#batches.filter(({ isUnsure }) => !isUnsure)
+  #renumber (isNewEpoch = false): void {
+    const maybeStored = this.#batches.filter(({ mayBeStored }) => mayBeStored)
+    for (const { failure, reject } of maybeStored) reject(this.#unknown(failure))
+    this.#batches = this.#batches.filter(({ mayBeStored }) => !mayBeStored)
     for (const batch of this.#batches) batch.records = batch.failure = undefined
-    if (isAnew || unsure.length > 0) this.#sequence.bumpEpoch()
+    if (isNewEpoch || maybeStored.length > 0) this.#sequence.bumpEpoch()
   }
 
   #unknown (cause: unknown): RingMQError {

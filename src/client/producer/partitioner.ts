@@ -1,5 +1,5 @@
 /** Chooses partitions for messages: as the message says, or those with the same key go to the same one, or in turn, or by chance. */
-import { cryptoChance } from '../../base/prng.ts'
+import { cryptoRandom } from '../../base/prng.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { Partitioner } from './producer-options.ts'
@@ -31,7 +31,7 @@ export class PartitionChoice {
 
   choose (topic: Partitions, key: Uint8Array | null): number {
     const { length } = topic.partitions
-    if (this.#partitioner === 'random') return Math.floor(cryptoChance.next() * length)
+    if (this.#partitioner === 'random') return Math.floor(cryptoRandom.next() * length)
     if (this.#partitioner === 'round-robin') return this.#rotationOf(topic).count++ % length
     if (key !== null) return keyPartition(key, length)
     const rotation = this.#rotationOf(topic)
@@ -44,7 +44,7 @@ export class PartitionChoice {
     if (this.#last?.topic === topic) return this.#last
     let rotation = this.#rotations.get(topic)
     if (rotation === undefined) {
-      rotation = { topic, count: Math.floor(cryptoChance.next() * topic.partitions.length), partition: 0, turn: -1 }
+      rotation = { topic, count: Math.floor(cryptoRandom.next() * topic.partitions.length), partition: 0, turn: -1 }
       this.#rotations.set(topic, rotation)
     }
     this.#last = rotation

@@ -86,15 +86,15 @@ const optionNames = [
   'serializers'
 ] as const satisfies ReadonlyArray<keyof ProducerOptions>
 const idBytesMax = 1024
-const usualTransactionMs = 60_000
+const defaultTransactionMs = 60_000
 const allowedTimeout =
   "milliseconds, or a text such as '500ms', '90s' or '15m'; from 1 ms to the brokers' limit, which is 15 minutes by default"
 const timerMsMax = 2 ** 31 - 1
 const lingerMsMax = 60_000
 /** Larger batches are not faster. */
-const usualBatchBytes = 1_000_000
+const defaultBatchBytes = 1_000_000
 const batchBytesMax = 2 ** 30
-const usualThreshold = 1024
+const defaultThreshold = 1024
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
@@ -113,13 +113,13 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
     partitioner: chosen('partitioner', options.partitioner),
     compression: chosen('compression', options.compression),
     lingerMs,
-    batchBytes: bytes('batchBytes', options.batchBytes, usualBatchBytes, 1),
-    compressionThreshold: bytes('compressionThreshold', options.compressionThreshold, usualThreshold, 0)
+    batchBytes: bytes('batchBytes', options.batchBytes, defaultBatchBytes, 1),
+    compressionThreshold: bytes('compressionThreshold', options.compressionThreshold, defaultThreshold, 0)
   }
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function transactionMsOf ({ transactionalId, timeout = usualTransactionMs }: TransactionIdOptions): number {
+export function transactionMsOf ({ transactionalId, timeout = defaultTransactionMs }: TransactionIdOptions): number {
   if (
     transactionalId !== undefined &&
     (typeof transactionalId !== 'string' || transactionalId === '' || Buffer.byteLength(transactionalId) > idBytesMax)
@@ -144,8 +144,8 @@ function chosen<Name extends keyof typeof choices> (
   return value
 }
 
-function bytes (name: string, value: Size | undefined, usual: number, min: number): number {
-  const size = value === undefined ? usual : sizeBytes(value)
+function bytes (name: string, value: Size | undefined, defaultValue: number, min: number): number {
+  const size = value === undefined ? defaultValue : sizeBytes(value)
   if (size !== undefined && size >= min && size <= batchBytesMax) return size
   throw invalidArgument(name, value, `whole bytes from ${min} to ${batchBytesMax}, or a text such as '1MB'`)
 }

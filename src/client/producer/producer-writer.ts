@@ -2,9 +2,9 @@
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { DelayedSends } from '../delayed/delayed-sends.ts'
-import { Lanes } from './accumulator.ts'
+import { Accumulators } from './accumulator.ts'
 import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
-import type { BatchAnswer } from './open-batch.ts'
+import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter } from './partition-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -17,7 +17,7 @@ export class ProducerWriter {
   readonly #settings: ProducerSettings
   readonly #closing: AbortSignal
   readonly #delayed: DelayedSends
-  readonly #lanes = new Lanes<BatchBuilder, BatchAnswer, PartitionWriter>()
+  readonly #accumulators = new Accumulators<BatchBuilder, BatchResponse, PartitionWriter>()
 
   /** @param closing  once it is aborted, messages do not linger */
   constructor (
@@ -30,11 +30,12 @@ export class ProducerWriter {
     this.#router = router
     this.#settings = settings
     this.#closing = closing
-    const laneOf = (topic: KnownTopic, partition: number): PartitionWriter =>
-      this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic, partition))
+    const accumulatorOf = (topic: KnownTopic, partition: number): PartitionWriter =>
+      this.#accumulators.get(topic.name, partition) ??
+        this.#accumulators.add(topic.name, partition, this.#open(topic, partition))
     this.#delayed = new DelayedSends(router, admission, settings.partitioner)
     const sendDelayed = this.#delayed.send.bind(this.#delayed)
-    this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart, sendDelayed })
+    this.messages = new MessageWriter(router, admission, { settings, accumulatorOf, isPart, sendDelayed })
     if (settings.lingerMs > 0) {
       closing.addEventListener('abort', () => {
         this.flush()
@@ -45,7 +46,7 @@ export class ProducerWriter {
   /** Sends what has gathered, and resolves when all is answered that was written until now. */
   async flush (): Promise<void> {
     await this.messages.gathered()
-    await Promise.all([this.#delayed, ...this.#lanes.all].map(async lane => await lane.flush()))
+    await Promise.all([this.#delayed, ...this.#accumulators.all].map(async accumulator => await accumulator.flush()))
   }
 
   #open ({ name: topic }: KnownTopic, partition: number): PartitionWriter {

@@ -2,14 +2,14 @@
  * Writes messages to a topic in large batches, in order within each partition. It takes no more than fits into {@link batchesMax} batches of a
  * partition, so memory stays small however much is to be written.
  */
-import { cryptoChance } from '../../base/prng.ts'
+import { cryptoRandom } from '../../base/prng.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { RingMQError } from '../errors/error.ts'
-import type { Load } from './accumulator.ts'
+import type { QueuedBatch } from './accumulator.ts'
 import { MessageTooLargeError } from '../errors/message-too-large.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
-import type { BatchAnswer } from './open-batch.ts'
+import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter } from './partition-writer.ts'
 import type { Compression } from './producer-options.ts'
 import { type KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -24,7 +24,7 @@ export interface TopicWriterOptions {
 }
 
 /** What became part of one batch. */
-interface Portion {
+interface BatchTally {
   count: number
   /** Of the last message: which one it is, and its size. */
   lastOrdinal: number
@@ -33,11 +33,11 @@ interface Portion {
   isPushed: boolean
 }
 
-interface Lane {
+interface PartitionSlot {
   readonly partition: number
   readonly writer: PartitionWriter
   /** Of the last batch that was begun. */
-  portion: Portion | undefined
+  tally: BatchTally | undefined
 }
 
 /** Larger batches are not faster. */
@@ -48,13 +48,13 @@ const batchesMax = 2
 export class TopicWriter {
   readonly #router: TopicRouter
   readonly #options: TopicWriterOptions
-  readonly #lanes = new Map<number, Lane>()
+  readonly #slots = new Map<number, PartitionSlot>()
   readonly #topic: KnownTopic
   /** It starts at random, or commands that send one message each would all use the same partition. */
-  #sticky = cryptoChance.uint32()
+  #sticky = cryptoRandom.uint32()
   #failure: unknown
   #offered = 0
-  #unsure = 0
+  #unknownOutcomes = 0
   /** Portions that were pushed and have no answer. */
   #open = 0
   #wake: () => void = () => {}
@@ -98,8 +98,8 @@ export class TopicWriter {
   }
 
   /** Messages that the broker received but did not answer for: they may be stored. */
-  get unsure (): number {
-    return this.#unsure
+  get unknownOutcomes (): number {
+    return this.#unknownOutcomes
   }
 
   get acks (): number {
@@ -108,7 +108,7 @@ export class TopicWriter {
 
   /** Partitions that messages were written to. */
   get partitionsUsed (): number {
-    return this.#lanes.size
+    return this.#slots.size
   }
 
   /** The last acknowledged offset of each partition written to. */
@@ -117,7 +117,7 @@ export class TopicWriter {
   }
 
   /**
-   * Takes a message, or returns false when there is no room: then await {@link room} and offer it again.
+   * Takes a message, or returns false when there is no room: then await {@link waitForCapacity} and offer it again.
    *
    * @throws MessageTooLargeError  this message cannot be stored; others still can
    * @throws what made an earlier batch fail
@@ -128,27 +128,27 @@ export class TopicWriter {
     if (bytes > this.bytesMax && this.#options.compression === 'none') {
       throw new MessageTooLargeError(this.#offered + 1, bytes)
     }
-    const lane = this.#lane(this.#partitionOf(key))
-    const { writer } = lane
+    const slot = this.#slotOf(this.#partitionOf(key))
+    const { writer } = slot
     if (writer.open?.batch.append(key, value, nowMs) !== true) {
       if (writer.count >= batchesMax) return false
       if (writer.open !== undefined) {
-        this.#push(lane)
+        this.#push(slot)
         writer.close()
         if (key === null) this.#sticky++
         return this.offer(key, value, nowMs)
       }
-      this.#begin(lane).batch.append(key, value, nowMs)
+      this.#begin(slot).batch.append(key, value, nowMs)
     }
-    const portion = lane.portion!
-    portion.count++
-    portion.lastOrdinal = ++this.#offered
-    portion.lastBytes = bytes
+    const tally = slot.tally!
+    tally.count++
+    tally.lastOrdinal = ++this.#offered
+    tally.lastBytes = bytes
     return true
   }
 
   /** Resolves when some batch has been answered. */
-  room (): Promise<void> {
+  waitForCapacity (): Promise<void> {
     return this.#open === 0 ? Promise.resolve() : new Promise(resolve => {
       this.#wake = resolve
     })
@@ -156,10 +156,10 @@ export class TopicWriter {
 
   /** Sends what there is of each partition, as soon as the batch before is answered. */
   push (): void {
-    for (const lane of this.#lanes.values()) {
-      if (lane.writer.open === undefined) continue
-      this.#push(lane)
-      lane.writer.push()
+    for (const slot of this.#slots.values()) {
+      if (slot.writer.open === undefined) continue
+      this.#push(slot)
+      slot.writer.push()
     }
   }
 
@@ -168,14 +168,14 @@ export class TopicWriter {
     while (this.#failure === undefined) {
       this.push()
       if (this.#open === 0) break
-      await this.room()
+      await this.waitForCapacity()
     }
     if (this.#failure !== undefined) throw this.#failure
   }
 
   /** Waits for all outstanding answers, also after a failure. After that {@link acknowledged} does not change any more. */
   async settle (): Promise<void> {
-    while (this.#open > 0) await this.room()
+    while (this.#open > 0) await this.waitForCapacity()
   }
 
   #partitionOf (key: Uint8Array | null): number {
@@ -184,9 +184,9 @@ export class TopicWriter {
     return key === null ? this.#sticky % count : keyPartition(key, count)
   }
 
-  #lane (partition: number): Lane {
-    let lane = this.#lanes.get(partition)
-    if (lane === undefined) {
+  #slotOf (partition: number): PartitionSlot {
+    let slot = this.#slots.get(partition)
+    if (slot === undefined) {
       const { topic, acks, compression } = this.#options
       const onDuplicates = (count: number): void => {
         this.#duplicates += count
@@ -202,38 +202,38 @@ export class TopicWriter {
         stopsAtFailure: true,
         onDuplicates
       })
-      lane = { partition, writer, portion: undefined }
-      this.#lanes.set(partition, lane)
+      slot = { partition, writer, tally: undefined }
+      this.#slots.set(partition, slot)
     }
-    return lane
+    return slot
   }
 
-  #push ({ portion }: Lane): void {
-    if (portion === undefined || portion.isPushed) return
-    portion.isPushed = true
+  #push ({ tally }: PartitionSlot): void {
+    if (tally === undefined || tally.isPushed) return
+    tally.isPushed = true
     this.#open++
   }
 
-  #begin (lane: Lane): Load<BatchBuilder, BatchAnswer> {
-    const load = lane.writer.next()
-    const portion = lane.portion = { count: 0, lastOrdinal: 0, lastBytes: 0, isPushed: false }
-    load.answered.then(baseOffset => {
-      this.#acknowledged += portion.count
+  #begin (slot: PartitionSlot): QueuedBatch<BatchBuilder, BatchResponse> {
+    const queued = slot.writer.next()
+    const tally = slot.tally = { count: 0, lastOrdinal: 0, lastBytes: 0, isPushed: false }
+    queued.response.then(baseOffset => {
+      this.#acknowledged += tally.count
       if (typeof baseOffset === 'number' && baseOffset >= 0) {
-        this.#lastOffsets.set(lane.partition, baseOffset + portion.count - 1)
+        this.#lastOffsets.set(slot.partition, baseOffset + tally.count - 1)
       }
-    }, error => this.#fail(portion, error)).finally(() => {
-      if (!portion.isPushed) return
+    }, error => this.#fail(tally, error)).finally(() => {
+      if (!tally.isPushed) return
       this.#open--
       this.#wake()
     })
-    return load
+    return queued
   }
 
-  #fail ({ count, lastOrdinal, lastBytes }: Portion, error: RingMQError): void {
-    const isUnsure = error.code === 'OUTCOME_UNKNOWN'
-    if (isUnsure) this.#unsure += count
+  #fail ({ count, lastOrdinal, lastBytes }: BatchTally, error: RingMQError): void {
+    const mayBeStored = error.code === 'OUTCOME_UNKNOWN'
+    if (mayBeStored) this.#unknownOutcomes += count
     const isTooLarge = count === 1 && error.code === 'MESSAGE_TOO_LARGE'
-    this.#failure ??= isTooLarge ? new MessageTooLargeError(lastOrdinal, lastBytes) : isUnsure ? error.cause : error
+    this.#failure ??= isTooLarge ? new MessageTooLargeError(lastOrdinal, lastBytes) : mayBeStored ? error.cause : error
   }
 }

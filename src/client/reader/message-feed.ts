@@ -6,7 +6,7 @@ import { FinishedOffsets } from '../consumer/finished-offsets.ts'
 import { type FetcherOptions, PartitionFetcher, type PartitionStart, type Source } from './partition-fetcher.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
-export interface Portion {
+export interface MessageBatch {
   readonly messages: readonly ConsumedMessage[]
   /** Where the partitions that the messages are from go on. */
   readonly next: readonly NextOffset[]
@@ -56,7 +56,7 @@ export class MessageFeed extends PartitionFetcher {
   }
 
   /** Waits for messages and returns those that are there; undefined at the signal. @throws what the reading failed with */
-  async take (messagesMax: number, until: AbortSignal): Promise<Portion | undefined> {
+  async take (messagesMax: number, until: AbortSignal): Promise<MessageBatch | undefined> {
     const messages: ConsumedMessage[] = []
     while (!until.aborted) {
       try {

@@ -52,7 +52,7 @@ interface Leader {
   readonly node: number
   /** Those that got something last stand at the end: an answer has room for one large batch only, the first. */
   readonly sources: Set<Source>
-  isAsked: boolean
+  isRequested: boolean
 }
 
 export interface Chunk {
@@ -84,10 +84,10 @@ export interface FetcherOptions {
 const firstOffset = -2
 const maxWaitMs = 500
 /** A fetch waits much shorter at the broker: one that is silent for so long hangs, and others may lead its partitions by now. */
-export const fetchAnswerMs = 10_000
+export const fetchTimeoutMs = 10_000
 /** While partitions are paused: one that goes on then has to wait for the answer to the others. */
 const pausedWaitMs = 50
-const answerBytesMax = 8 * 2 ** 20
+const responseBytesMax = 8 * 2 ** 20
 /** A leader is asked for more while less than this of it is at hand. */
 const aheadBytesMax = 4 * 2 ** 20
 /** What all partitions share: one that is paused keeps a few times its part. */
@@ -301,7 +301,7 @@ export class PartitionFetcher {
       )
     }
     let leader = this.#leaders.get(node)
-    if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isAsked: false })
+    if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isRequested: false })
     this.#lost.delete(source)
     leader.sources.add(source)
     source.leader = leader
@@ -319,8 +319,8 @@ export class PartitionFetcher {
   }
 
   async #readFrom (leader: Leader): Promise<void> {
-    if (leader.isAsked) return
-    leader.isAsked = true
+    if (leader.isRequested) return
+    leader.isRequested = true
     try {
       for (let wanted = this.#wantedOf(leader); wanted.length > 0; wanted = this.#wantedOf(leader)) {
         await this.#fetch(leader, wanted)
@@ -328,7 +328,7 @@ export class PartitionFetcher {
     } catch (error) {
       this.fail(error)
     } finally {
-      leader.isAsked = false
+      leader.isRequested = false
     }
   }
 
@@ -349,7 +349,7 @@ export class PartitionFetcher {
       const waitMs = wanted.length < leader.sources.size ? pausedWaitMs : maxWaitMs
       const limits = {
         maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2),
-        maxBytes: answerBytesMax,
+        maxBytes: responseBytesMax,
         partitionMaxBytes,
         isolation: this.#options.isolation
       }
@@ -360,9 +360,9 @@ export class PartitionFetcher {
         this.#options.topicIds
       )
       check(errorCode)
-      for (const answer of partitions) {
-        const source = this.#sources.get(nameOf(answer))
-        if (source !== undefined) this.#take(source, answer)
+      for (const response of partitions) {
+        const source = this.#sources.get(nameOf(response))
+        if (source !== undefined) this.#take(source, response)
       }
     } catch (error) {
       if (!(error instanceof RingMQError) || !error.canRetry) throw error

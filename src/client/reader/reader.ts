@@ -56,7 +56,7 @@ const optionNames = [
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof ReaderOptions>
 const fetchOptionNames = ['partition', 'offset', 'maxBytes'] as const satisfies ReadonlyArray<keyof FetchOptions>
-const usualFetchBytes = 2 ** 20
+const defaultFetchBytes = 2 ** 20
 
 /**
  * Reads a topic without a group. The program says where to begin, as nobody remembers what was read.
@@ -176,7 +176,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
    * @example const { messages, nextOffset } = await reader.fetch({ partition: 0, offset: 100 })
    */
   async fetch (options: FetchOptions): Promise<FetchResult<Key, Value>> {
-    const { partition, offset, maxBytes = usualFetchBytes } = options ?? {}
+    const { partition, offset, maxBytes = defaultFetchBytes } = options ?? {}
     const problem = optionsProblem(options, fetchOptionNames)
     if (problem !== undefined) throw problem
     requireWhole('partition', partition, 0)

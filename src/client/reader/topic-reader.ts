@@ -41,7 +41,7 @@ export async function* readBatches (
   )
   let open = wanted.length
   let partitionCount = positions.length
-  let lookAtMs = systemClock.monotonicMs() + growthMs
+  let checkAtMs = systemClock.monotonicMs() + growthMs
   try {
     while (open > 0 && !signal.aborted) {
       const chunk = fetcher.first()
@@ -53,13 +53,13 @@ export async function* readBatches (
         fetcher.drop(chunk)
         yield { partition: source.partition, offset, end: source.end, bytes }
       }
-      if (systemClock.monotonicMs() >= lookAtMs) {
+      if (systemClock.monotonicMs() >= checkAtMs) {
         for (const partition of await addedPartitions(cluster, topic, partitionCount)) {
           fetcher.add({ topic, partition })
           partitionCount++
           open++
         }
-        lookAtMs = systemClock.monotonicMs() + growthMs
+        checkAtMs = systemClock.monotonicMs() + growthMs
       }
     }
   } finally {

@@ -10,7 +10,7 @@ import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { MessageFeed, messageOf } from './message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import { fetchAnswerMs, offsetGone } from './partition-fetcher.ts'
+import { fetchTimeoutMs, offsetGone } from './partition-fetcher.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { fetchBatches } from '../cluster/wire.ts'
@@ -85,7 +85,7 @@ export class TopicReading {
   #feed (): MessageFeed {
     if (this.#open === undefined) {
       const { topic, isolation, onError } = this.#options
-      const cluster = this.#router.cluster.apart(fetchAnswerMs)
+      const cluster = this.#router.cluster.apart(fetchTimeoutMs)
       const feed = new MessageFeed(
         cluster,
         Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
@@ -150,17 +150,17 @@ export class TopicReading {
     if (partition >= partitions.length) throw invalidArgument('partition', partition, `0 to ${partitions.length - 1}`)
     this.#admission.enter(0)
     try {
-      const bytes = await this.#router.askLeader(topic, partition, true, async connection => {
-        const { errorCode, partitions: [answer] } = await fetchBatches(
+      const bytes = await this.#router.requestLeader(topic, partition, true, async connection => {
+        const { errorCode, partitions: [response] } = await fetchBatches(
           connection,
           topic,
           [{ partition, offset }],
           limits
         )
         check(errorCode)
-        if (answer!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
-        check(answer!.errorCode)
-        return answer!.records
+        if (response!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
+        check(response!.errorCode)
+        return response!.records
       })
       const messages = Array.from(
         messagesIn({ partition, offset, end: Infinity, bytes }),

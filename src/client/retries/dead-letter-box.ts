@@ -24,7 +24,7 @@ import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import type { RetryNames } from './retry-names.ts'
-import { checkDeadLetters, failureSettings, makeRoomFor, openRetryTopics } from './retry-topics.ts'
+import { checkDeadLetters, failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
 
 export type Settlement = 'redrive' | 'drop'
@@ -51,7 +51,7 @@ export class DeadLetterBox {
   async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
-    await this.#ask(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
+    await this.#request(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
     for await (const message of this.#open(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)) {
       yield letterOf(message)
     }
@@ -61,9 +61,9 @@ export class DeadLetterBox {
   async settle (settlement: Settlement, isChosen: Choice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
-    await this.#ask(async () => await checkDeadLetters(router.cluster, this.#names))
+    await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
     const isReady = settlement === 'drop' ||
-      (await this.#ask(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
+      (await this.#request(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
     if (!isReady) await openRetryTopics(router, this.#names)
     const transactions = runTransactions({
       transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`,
@@ -74,20 +74,20 @@ export class DeadLetterBox {
     const ranges = (await this.#ranges())!
     const settled = await SettledLetters.among(this.#read(ranges, signal))
     const firstLeft = new Map<number, number>()
-    let load = new Load(settlement, this.#names)
+    let batch = new SettlementBatch(settlement, this.#names)
     let count = 0
     for await (const letter of this.#open(ranges, settled, signal)) {
       if (!isChosen(letterOf(letter))) {
         if (!firstLeft.has(letter.partition)) firstLeft.set(letter.partition, letter.offset)
-        load.leave(letter)
+        batch.leave(letter)
         continue
       }
-      load.add(letter)
-      if (!load.isFull) continue
-      count += await this.#store(load, transactions, signal)
-      load = new Load(settlement, this.#names)
+      batch.add(letter)
+      if (!batch.isFull) continue
+      count += await this.#store(batch, transactions, signal)
+      batch = new SettlementBatch(settlement, this.#names)
     }
-    count += await this.#store(load, transactions, signal)
+    count += await this.#store(batch, transactions, signal)
     // The letters are settled without it, and the next call tries it again.
     await this.#empty(ranges, firstLeft, signal).catch(() => {})
     return count
@@ -97,7 +97,7 @@ export class DeadLetterBox {
   async #ranges (): Promise<Ranges | undefined> {
     const { cluster } = this.#client.router
     const { deadLetters } = this.#names
-    return await this.#ask(async () => {
+    return await this.#request(async () => {
       if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
       return (await cluster.topicWithOffsets(
         deadLetters,
@@ -108,7 +108,7 @@ export class DeadLetterBox {
   }
 
   /** Repeats a lookup while brokers are away, within the client's timeout. */
-  async #ask<T> (lookUp: () => Promise<T>): Promise<T> {
+  async #request<T> (lookUp: () => Promise<T>): Promise<T> {
     return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
   }
 
@@ -143,10 +143,10 @@ export class DeadLetterBox {
     }
   }
 
-  async #store (load: Load, transactions: TransactionRunner, signal: AbortSignal): Promise<number> {
-    if (load.count === 0) return 0
-    const messages = load.messages()
-    for (const message of messages) await makeRoomFor(this.#client.router, message)
+  async #store (batch: SettlementBatch, transactions: TransactionRunner, signal: AbortSignal): Promise<number> {
+    if (batch.count === 0) return 0
+    const messages = batch.messages()
+    for (const message of messages) await raiseSizeLimitFor(this.#client.router, message)
     try {
       await transactions.run(async transaction => {
         await Promise.all(messages.map(async message => await transaction.send(message)))
@@ -154,9 +154,9 @@ export class DeadLetterBox {
     } catch (error) {
       if (!(error instanceof RingMQError) || error.code !== 'OUTCOME_UNKNOWN') throw error
       await transactions.run(() => {}, signal) // the coordinator answers when the one before has ended
-      if (!(await SettledLetters.among(this.#read((await this.#ranges())!, signal))).has(load.first)) throw error
+      if (!(await SettledLetters.among(this.#read((await this.#ranges())!, signal))).has(batch.first)) throw error
     }
-    return load.count
+    return batch.count
   }
 
   /** Deletes what lies before the first letter that is left. So the topic has as many messages as there are letters, at least where all are settled. */
@@ -171,17 +171,20 @@ export class DeadLetterBox {
       if (!isNote(message) && !firstLeft.has(message.partition)) firstLeft.set(message.partition, message.offset)
     }
     for (const [index, { end }] of now) {
-      await router.askLeader(name, index, true, async connection => {
+      await router.requestLeader(name, index, true, async connection => {
         const topics = [{ name, partitions: [{ index, offset: firstLeft.get(index) ?? end }] }]
-        const answer = await connection.ask(deleteRecords, 2, { topics, timeoutMs: router.cluster.answerMs })
-        check(answer.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
+        const response = await connection.request(deleteRecords, 2, {
+          topics,
+          timeoutMs: router.cluster.responseTimeoutMs
+        })
+        check(response.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
       })
     }
   }
 }
 
 /** Letters that are settled in one transaction. */
-class Load {
+class SettlementBatch {
   readonly #settlement: Settlement
   readonly #names: RetryNames
   readonly #letters: ConsumedMessage[] = []

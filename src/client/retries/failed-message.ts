@@ -168,12 +168,12 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
 }
 
 /** Tells of a message that is tried again later, or is a dead letter now. */
-export function tellOf (failure: Failure, policy: CheckedPolicy): void {
+export function publishFailure (failure: Failure, policy: CheckedPolicy): void {
   const dueMs = dueMsOf(failure, policy)
-  const told = dueMs === undefined ? messageGivenUp : messageRetried
-  if (!told.hasSubscribers) return
+  const channel = dueMs === undefined ? messageGivenUp : messageRetried
+  if (!channel.hasSubscribers) return
   const { message: { attempt, firstFailure, ...message }, names: { group }, error } = failure
-  told.publish({ group, message, attempts: attempt, error, due: dueMs === undefined ? null : new Date(dueMs) })
+  channel.publish({ group, message, attempts: attempt, error, due: dueMs === undefined ? null : new Date(dueMs) })
 }
 
 /** A dead letter for the topic of retries, where it is delivered at once and has all its attempts again. */

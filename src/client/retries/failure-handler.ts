@@ -14,11 +14,11 @@ import {
   messageOf,
   originalOf,
   type RetriedMessage,
-  tellOf
+  publishFailure
 } from './failed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { failureSettings, makeRoomFor, openRetryTopics } from './retry-topics.ts'
+import { failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 
 export class FailureHandler {
   readonly #client: OpenClient
@@ -43,13 +43,13 @@ export class FailureHandler {
     const stored = messageOf(failed, this.#policy)
     try {
       await (this.#topics ??= openRetryTopics(this.#client.router, this.#names))
-      await makeRoomFor(this.#client.router, stored)
+      await raiseSizeLimitFor(this.#client.router, stored)
       await (transaction ?? (this.#writer ??= this.#client.produce(failureSettings).writer.messages)).send(stored)
     } catch (error) {
       this.#topics = undefined // they may have been deleted, or too small
       throw error
     }
-    tellOf(failed, this.#policy)
+    publishFailure(failed, this.#policy)
     const due = stored.headers![deliverAtHeader]
     return { due: due === undefined ? null : new Date(Number(due)) }
   }

@@ -9,9 +9,9 @@ import { ProducerWriter } from '../producer/producer-writer.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
-import { bytesOf, type Failure, messageOf, tellOf } from './failed-message.ts'
+import { bytesOf, type Failure, messageOf, publishFailure } from './failed-message.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { makeRoomFor, openRetryTopics } from './retry-topics.ts'
+import { raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 
 /** What is done in a partition since its last commit. */
 export interface Progress {
@@ -46,7 +46,7 @@ export class FailureStore {
     const failures = progress.flatMap(({ failures }) => failures)
     if (failures.length === 0) return await member.commit(generation, next)
     await this.#put(failures, next, generation, member, isAgain)
-    for (const failure of failures) tellOf(failure, this.#policy)
+    for (const failure of failures) publishFailure(failure, this.#policy)
   }
 
   async #put (
@@ -61,7 +61,7 @@ export class FailureStore {
       for (const names of new Set(failures.map(({ names }) => names))) await openRetryTopics(this.#router, names)
     }
     const messages = failures.map(failure => messageOf(failure, this.#policy))
-    for (const message of messages) await makeRoomFor(this.#router, message)
+    for (const message of messages) await raiseSizeLimitFor(this.#router, message)
     if (this.#writer instanceof ProducerWriter) {
       await sendAll(messages, this.#writer.messages)
       return await member.commit(generation, next)

@@ -23,7 +23,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
     }))
     for (
       const { errorCode, errorMessage, resourceName: deadLetters, configs }
-        of (await (await cluster.any()).ask(describeConfigs, 4, { resources })).results
+        of (await (await cluster.any()).request(describeConfigs, 4, { resources })).results
     ) {
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // it has just been deleted
       check(errorCode, errorMessage)

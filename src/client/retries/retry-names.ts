@@ -6,7 +6,7 @@
  * these could meet, and the setting `ringmq.retry.of` of the topic tells them apart.
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
-import { retrySuffix, usualDeadSuffix } from './retry-policy.ts'
+import { retrySuffix, defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {
   /** Where the messages come from. */
@@ -20,7 +20,7 @@ export interface RetryNames {
 
 const nameCharsMax = 249
 
-export function retryNames (topic: string, group: string, deadSuffix = usualDeadSuffix): RetryNames {
+export function retryNames (topic: string, group: string, deadSuffix = defaultDeadSuffix): RetryNames {
   const part = [...Buffer.from(group)].map(byte =>
     /[A-Za-z0-9-]/.test(String.fromCharCode(byte))
       ? String.fromCharCode(byte)

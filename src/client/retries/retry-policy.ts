@@ -44,7 +44,7 @@ const optionNames = [
   'topicSuffix'
 ] as const satisfies ReadonlyArray<keyof RetryPolicy>
 export const retrySuffix = '.retry'
-export const usualDeadSuffix = '.dlq'
+export const defaultDeadSuffix = '.dlq'
 const retriesMax = 1000
 /** Below what a topic allows by default (`ringmq.delay.max`), so that clocks may differ. */
 const delayMsMax = 30 * 86_400_000
@@ -62,7 +62,7 @@ export function checkedPolicy (policy: RetryPolicy = {}): CheckedPolicy {
     initialDelay = '2s',
     backoffFactor = 2,
     maxDelay = '30s',
-    topicSuffix = usualDeadSuffix
+    topicSuffix = defaultDeadSuffix
   } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
   if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > retriesMax) {

@@ -20,7 +20,7 @@ const bytesSetting = 'max.message.bytes'
 const bytesMax = 2 ** 31 - 1
 const ofSetting = 'ringmq.retry.of'
 /** They say what a topic is for; people may change the others. */
-const telling = [ofSetting, 'ringmq.delay']
+const identifyingSettings = [ofSetting, 'ringmq.delay']
 /** A retry is kept as safely and as long as the message that it stands for. */
 const inherited: ReadonlySet<string> = new Set([
   'min.insync.replicas',
@@ -46,7 +46,7 @@ export async function openRetryTopics (router: TopicRouter, names: RetryNames): 
 }
 
 /** Raises the size limit of a message's topic, if the message fitted into its original topic only because it was compressed. */
-export async function makeRoomFor (router: TopicRouter, message: RawMessage): Promise<void> {
+export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessage): Promise<void> {
   const bytes = bytesOf(message) + batchOverheadBytes
   if (bytes <= headerBytes) return
   const { topic: name } = message
@@ -84,7 +84,9 @@ async function createTopic (
 
 async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Promise<void> {
   const found = new Map((await cluster.topicSettings(name)).map(({ name, value }) => [name, value]))
-  const wrong = telling.filter(setting => wanted[setting] !== undefined && found.get(setting) !== wanted[setting])
+  const wrong = identifyingSettings.filter(setting =>
+    wanted[setting] !== undefined && found.get(setting) !== wanted[setting]
+  )
   if (wrong.length > 0) {
     const differences = wrong.map(setting =>
       `${setting} is ${found.get(setting) ?? 'not set'} in place of ${wanted[setting]}`

@@ -2,7 +2,7 @@
  * Reads topics as a member of a group, and tries messages again that fail, each time later: this is what programs use; the modules that do the work
  * are loaded by the first call.
  */
-import { cryptoChance, uuidHex } from '../../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { WorkContext } from '../consumer/consumer-loop.ts'
 import { checkCall, type GroupOptions, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
@@ -77,7 +77,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
     const loop = this.options
-    const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoChance)}`, transactionMs }
+    const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoRandom)}`, transactionMs }
     const typed: RetriedWork = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')

@@ -25,12 +25,12 @@ import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loo
 import { RingMQError } from '../errors/error.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
 import { sleep, untilAborted } from '../timers.ts'
 import { InputDeletedError } from '../cluster/topic-ids.ts'
-import { type Failure, originalOf, type RetriedMessage, tellOf } from './failed-message.ts'
+import { type Failure, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
 import type { FailureStore, Progress } from './failure-store.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
@@ -51,7 +51,7 @@ export interface RetryingWorkOptions {
 }
 
 /** A partition that goes on later, with the messages that were taken from it already. */
-interface Standing {
+interface PausedPartition {
   readonly ended: Promise<unknown>
   readonly messages: ConsumedMessage[]
   next: NextOffset[]
@@ -63,7 +63,7 @@ const commitMs = 5000
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
   readonly #options: RetryingWorkOptions
-  readonly #standing = new Map<string, Standing>()
+  readonly #paused = new Map<string, PausedPartition>()
   /** Those that failed in partitions that stand for them, until they are worked on again. */
   readonly #failed = new Map<ConsumedMessage, RetriedMessage>()
   /** Of those that are done, with their failure if they have failed, until that is stored or their partition stands. */
@@ -78,12 +78,12 @@ export class RetryingWork implements ReadingWork {
     this.#options = options
   }
 
-  async process (portion: Portion): Promise<void> {
-    await this.#inTurn(async () => await this.#workOn(portion))
+  async process (batch: MessageBatch): Promise<void> {
+    await this.#inTurn(async () => await this.#workOn(batch))
   }
 
   async finish (): Promise<void> {
-    await Promise.allSettled(Array.from(this.#standing.values(), ({ ended }) => ended))
+    await Promise.allSettled(Array.from(this.#paused.values(), ({ ended }) => ended))
     await this.#turn
   }
 
@@ -93,7 +93,7 @@ export class RetryingWork implements ReadingWork {
     await done
   }
 
-  async #workOn ({ messages, next }: Portion): Promise<void> {
+  async #workOn ({ messages, next }: MessageBatch): Promise<void> {
     const { over, expired } = this.#reading
     const givenUp = await this.#options.marks.begin(messages, this.#reading)
     let left = messages
@@ -119,9 +119,9 @@ export class RetryingWork implements ReadingWork {
     const left = this.#settle(messages, done)
     // Behind the last message there may be markers of transactions.
     for (const position of left.length === 0 ? next : []) {
-      const standing = this.#standing.get(partitionName(position))
-      if (standing === undefined) note(done, position)
-      else standing.next = [position]
+      const paused = this.#paused.get(partitionName(position))
+      if (paused === undefined) note(done, position)
+      else paused.next = [position]
     }
     for (const progress of done.values()) progress.next = this.#reading.offsets.finished.listedIn(progress.next)
     await this.#commit([...done.values()])
@@ -132,19 +132,19 @@ export class RetryingWork implements ReadingWork {
   async #attemptSome (messages: readonly ConsumedMessage[], givenUp: ReadonlySet<ConsumedMessage>): Promise<void> {
     const { over, context, turns } = this.#reading
     const { marks, concurrency } = this.#options
-    const { isCareful } = marks
+    const { isOneAtATime } = marks
     const commitAtMs = systemClock.monotonicMs() + commitMs
-    await inLanes(
-      isCareful ? messages.slice(0, 1) : messages,
-      message => this.#laneOf(message),
+    await inOrderByKey(
+      isOneAtATime ? messages.slice(0, 1) : messages,
+      message => this.#orderingKeyOf(message),
       concurrency,
       async message => {
         while (turns.isDue()) await turns.next()
         if (this.#outcomes.has(message)) return true
         // A mark would commit an offset behind messages that are not stored yet.
-        if (this.#standing.has(partitionName(message))) return false
+        if (this.#paused.has(partitionName(message))) return false
         if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
-        if (isCareful && !givenUp.has(message)) {
+        if (isOneAtATime && !givenUp.has(message)) {
           await (this.#marking = marks.mark(message, this.#reading))
           if (over.aborted) return false
         }
@@ -157,7 +157,7 @@ export class RetryingWork implements ReadingWork {
   }
 
   /** What has to be worked on in its order. */
-  #laneOf (message: ConsumedMessage): string {
+  #orderingKeyOf (message: ConsumedMessage): string {
     const { concurrency, policy } = this.#options
     if (concurrency === 1) return ''
     const { key, offset } = message
@@ -175,9 +175,9 @@ export class RetryingWork implements ReadingWork {
     const unfinished = new Map<string, NextOffset>()
     return messages.filter(message => {
       const name = partitionName(message)
-      const standing = this.#standing.get(name)
-      if (standing !== undefined) {
-        standing.messages.push(message)
+      const paused = this.#paused.get(name)
+      if (paused !== undefined) {
+        paused.messages.push(message)
         return false
       }
       const { topic, partition, offset } = message
@@ -197,7 +197,7 @@ export class RetryingWork implements ReadingWork {
       } else if (failure !== undefined && this.#isTriedInPlace(failure)) {
         // The commit also tells that this message did not end the process.
         note(done, { topic, partition, offset })
-        tellOf(failure, this.#options.policy)
+        publishFailure(failure, this.#options.policy)
         this.#waitFor(message, failure)
       } else note(done, { topic, partition, offset: offset + 1 }, failure)
       return false
@@ -246,7 +246,7 @@ export class RetryingWork implements ReadingWork {
       if (!this.#mayStoreLater(error) || progress.some(({ hasLaterFailures }) => hasLaterFailures)) throw error
       // Each by itself: most may go on at once.
       if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
-      else for (const each of progress) this.#stand(each.next, this.#storeLater(each))
+      else for (const each of progress) this.#pause(each.next, this.#storeLater(each))
     }
   }
 
@@ -273,7 +273,7 @@ export class RetryingWork implements ReadingWork {
   #waitFor (message: ConsumedMessage, { message: { attempt, firstFailure, ...original }, atMs }: Failure): void {
     const { over } = this.#reading
     this.#failed.set(message, { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) })
-    this.#stand(message, sleep(retryDelayMs(this.#options.policy, attempt), over), [message])
+    this.#pause(message, sleep(retryDelayMs(this.#options.policy, attempt), over), [message])
   }
 
   #isTriedInPlace ({ message, isLast = false }: Failure): boolean {
@@ -282,45 +282,45 @@ export class RetryingWork implements ReadingWork {
   }
 
   /** Others go on meanwhile. @param messages  that are worked on first after that */
-  #stand (
+  #pause (
     { topic, partition }: AssignedPartition,
     reason: Promise<void>,
     messages: readonly ConsumedMessage[] = []
   ): void {
     const { feed, over } = this.#reading
     const name = partitionName({ topic, partition })
-    const before = this.#standing.get(name)
-    const standing: Standing = {
+    const before = this.#paused.get(name)
+    const paused: PausedPartition = {
       ended: Promise.all([before?.ended, reason]),
       messages: [...before?.messages ?? [], ...messages],
       next: before?.next ?? []
     }
-    this.#standing.set(name, standing)
+    this.#paused.set(name, paused)
     feed.pause({ topic, partition })
-    const goOn = async (): Promise<void> => {
-      if (this.#standing.get(name) !== standing || over.aborted) return
-      this.#standing.delete(name)
-      await this.#workOn(standing)
-      if (!this.#standing.has(name)) feed.resume({ topic, partition })
+    const resume = async (): Promise<void> => {
+      if (this.#paused.get(name) !== paused || over.aborted) return
+      this.#paused.delete(name)
+      await this.#workOn(paused)
+      if (!this.#paused.has(name)) feed.resume({ topic, partition })
     }
-    standing.ended.then(async () => await this.#inTurn(goOn)).catch(error => feed.fail(error))
+    paused.ended.then(async () => await this.#inTurn(resume)).catch(error => feed.fail(error))
   }
 }
 
 /** Works on the items of each lane in their order, and on several lanes at once. @param work  resolves with false if the rest of the lane is not to be begun */
-async function inLanes<T> (
+async function inOrderByKey<T> (
   items: readonly T[],
-  laneOf: (item: T) => string,
-  lanesMax: number,
+  orderingKeyOf: (item: T) => string,
+  concurrency: number,
   work: (item: T) => Promise<boolean>
 ): Promise<void> {
-  const lanes = Map.groupBy(items, laneOf).values()
+  const sequences = Map.groupBy(items, orderingKeyOf).values()
   const workOn = async (): Promise<void> => {
-    for (const lane of lanes) {
-      for (const item of lane) if (!await work(item)) break
+    for (const sequence of sequences) {
+      for (const item of sequence) if (!await work(item)) break
     }
   }
-  await Promise.all(Array.from({ length: Math.min(lanesMax, items.length) }, workOn))
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, workOn))
 }
 
 /** The same progress cannot be stored later either. */

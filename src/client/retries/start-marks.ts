@@ -32,7 +32,7 @@ export class StartMarks {
   /** As they were after the assignment, by partition. */
   #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
-  #carefulCount = 0
+  #oneAtATimeCount = 0
   /** Offsets with a mark of this process, by partition: it lives, so the message did not end it. */
   readonly #own = new Map<string, number>()
 
@@ -42,8 +42,8 @@ export class StartMarks {
   }
 
   /** Messages must be worked on one at a time, each after {@link mark}. */
-  get isCareful (): boolean {
-    return this.#carefulCount > 0
+  get isOneAtATime (): boolean {
+    return this.#oneAtATimeCount > 0
   }
 
   /** Notes that work begins. @returns those that must not be worked on again */
@@ -54,7 +54,7 @@ export class StartMarks {
     if (generation !== this.#generation) {
       this.#committed = new Map((await member.offsets(generation)).map(next => [partitionName(next), next]))
       this.#begun.clear()
-      this.#carefulCount = 0
+      this.#oneAtATimeCount = 0
       this.#generation = generation
     }
     const givenUp = new Set<ConsumedMessage>()
@@ -70,14 +70,14 @@ export class StartMarks {
       if (isGivenUp) givenUp.add(message)
       // The mark of a message that is given up stays until the message is stored elsewhere.
       else marks.push(offsets.finished.listedIn(markAt(message, startsPrefix + starts)))
-      if (isGivenUp || starts > startsMax) this.#carefulCount = this.#messagesMax
+      if (isGivenUp || starts > startsMax) this.#oneAtATimeCount = this.#messagesMax
     }
     if (marks.length > 0) await member.commit(generation, marks)
     return givenUp
   }
 
   async mark (message: ConsumedMessage, { generation, member, offsets }: Reading): Promise<void> {
-    this.#carefulCount--
+    this.#oneAtATimeCount--
     this.#own.set(partitionName(message), message.offset)
     await member.commit(generation, [offsets.finished.listedIn(markAt(message, working))])
   }

@@ -73,6 +73,6 @@ export const connectionOpened = eventChannel<ConnectionEvent>('ringmq:connection
 export const connectionClosed = eventChannel<ConnectionEvent>('ringmq:connection:close')
 const requestRetried = eventChannel<RequestRetryEvent>('ringmq:request:retry')
 
-export function tellOfRetry (error: unknown): void {
+export function publishRetry (error: unknown): void {
   if (requestRetried.hasSubscribers) requestRetried.publish({ error })
 }

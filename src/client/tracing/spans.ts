@@ -66,12 +66,12 @@ export async function sendInSpan<M extends RawMessage, R> (
   const parent = isWithin || given.length !== 1 || origin === undefined ? active : trace.setSpanContext(active, origin)
   const places = given.map(({ topic, value }) => ({ topic, value }))
   const span = startSpan('send', places, { client, kind, links: linksTo(origins), isBatch }, parent)
-  const carried: Record<string, string> = {}
-  propagation.inject(trace.setSpan(active, span), carried)
+  const carrier: Record<string, string> = {}
+  propagation.inject(trace.setSpan(active, span), carrier)
   return await untilDone(span, async () => {
     const result = await send(
       given.map((message, i) =>
-        origins[i] === undefined ? { ...message, headers: { ...message.headers, ...carried } } : message
+        origins[i] === undefined ? { ...message, headers: { ...message.headers, ...carrier } } : message
       )
     )
     if (!isBatch) span.setAttributes(placeOf(result as Partial<SentMessage & { readonly id: string }>))

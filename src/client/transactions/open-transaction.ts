@@ -5,7 +5,7 @@ import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
 import { checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs, retrying } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import { Lane, Lanes } from '../producer/accumulator.ts'
+import { SerialAccumulator, Accumulators } from '../producer/accumulator.ts'
 import {
   type MessageToSend,
   type RawSend,
@@ -37,8 +37,8 @@ export class OpenTransaction implements Transaction {
   readonly #session: TransactionSession
   readonly #identity: TransactionIdentity
   /** Of each batch: its first offset. */
-  readonly #lanes = new Lanes<BatchBuilder, number>()
-  readonly #joins: Lane<JoiningPartition[], void>
+  readonly #accumulators = new Accumulators<BatchBuilder, number>()
+  readonly #joins: SerialAccumulator<JoiningPartition[], void>
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
   readonly #open = new Set<Promise<unknown>>()
@@ -63,21 +63,21 @@ export class OpenTransaction implements Transaction {
   ) {
     this.#router = router
     this.#settings = settings
-    const laneOf = (topic: KnownTopic, partition: number): Lane<BatchBuilder, number> => {
+    const accumulatorOf = (topic: KnownTopic, partition: number): SerialAccumulator<BatchBuilder, number> => {
       if (this.#failure !== undefined) throw this.#failure.error
-      return this.#lanes.get(topic.name, partition) ??
-        this.#lanes.add(topic.name, partition, this.#openLane(topic, partition))
+      return this.#accumulators.get(topic.name, partition) ??
+        this.#accumulators.add(topic.name, partition, this.#openAccumulator(topic, partition))
     }
     this.#writer = new MessageWriter(router, admission, {
       settings,
-      laneOf,
+      accumulatorOf,
       isPart: true,
       sendDelayed: async message => await this.#sendDelayed(message)
     })
     this.#session = session
     this.#identity = identity
     this.signal = signal
-    this.#joins = new Lane<JoiningPartition[], void>(
+    this.#joins = new SerialAccumulator<JoiningPartition[], void>(
       () => [],
       async partitions => await session.join(identity, partitions)
     )
@@ -183,15 +183,15 @@ export class OpenTransaction implements Transaction {
     return part
   }
 
-  #openLane ({ name: topic, bytesMax }: KnownTopic, partition: number): Lane<BatchBuilder, number> {
+  #openAccumulator ({ name: topic, bytesMax }: KnownTopic, partition: number): SerialAccumulator<BatchBuilder, number> {
     this.#isBegun = true
     let joined: Promise<void> | undefined
     if (this.#identity.version === 1) {
-      const { batch, answered } = this.#joins.filling
+      const { batch, response } = this.#joins.filling
       batch.push({ topic, partition })
-      joined = answered
+      joined = response
     }
-    return new Lane(() => new BatchBuilder(Math.min(bytesMax, this.#settings.batchBytes)), async batch => {
+    return new SerialAccumulator(() => new BatchBuilder(Math.min(bytesMax, this.#settings.batchBytes)), async batch => {
       await joined
       // What comes behind a lost batch would be out of order.
       if (this.#failure !== undefined) throw this.#failure.error
@@ -206,17 +206,17 @@ export class OpenTransaction implements Transaction {
     sequences.set(name, sequence)
     const baseSequence = sequence.next
     const records = sequence.stamp(batch, codecFor(batch, this.#settings), true)
-    const { answerMs } = this.#router.cluster
+    const { responseTimeoutMs } = this.#router.cluster
     const options = {
       topic,
       partition,
       acks: allReplicas,
-      timeoutMs: brokerTimeoutMs(answerMs),
+      timeoutMs: brokerTimeoutMs(responseTimeoutMs),
       transactionalId: this.#session.transactionalId,
       version: produceVersion(this.#identity)
     }
     try {
-      const baseOffset = await this.#router.askLeader(topic, partition, true, async connection => {
+      const baseOffset = await this.#router.requestLeader(topic, partition, true, async connection => {
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
         checkTopic(topic, errorCode, errorMessage)
         return baseOffset

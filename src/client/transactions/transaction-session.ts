@@ -97,7 +97,7 @@ export class TransactionSession {
   readonly #coordinator: Coordinator
   #identity: TransactionIdentity | undefined
   /** What the last transaction left behind is not known: the next one needs another epoch. */
-  #isDoubtful = false
+  #needsNewEpoch = false
   /** When the coordinator last confirmed the identity, by the wall clock, which goes on while the machine sleeps. */
   #confirmedAtMs = 0
   #fenced: RingMQError | undefined
@@ -115,8 +115,8 @@ export class TransactionSession {
   /** The identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */
   async identity (): Promise<TransactionIdentity> {
     if (this.#fenced !== undefined) throw this.#fenced
-    if (systemClock.wallMs() - this.#confirmedAtMs > idleMsMax) this.#isDoubtful = true
-    if (this.#identity === undefined || this.#isDoubtful) await this.#renew()
+    if (systemClock.wallMs() - this.#confirmedAtMs > idleMsMax) this.#needsNewEpoch = true
+    if (this.#identity === undefined || this.#needsNewEpoch) await this.#renew()
     return this.#identity!
   }
 
@@ -126,37 +126,37 @@ export class TransactionSession {
       this.#identity = await retrying(
         Math.min(this.#cluster.timeoutMs, levelWaitMsMax),
         async () =>
-          await this.#askIdentity().catch(async error => {
+          await this.#requestIdentity().catch(async error => {
             mayCome = isOneOf(missingFeatureErrors, error) && await this.#supportsTransactions()
             throw error
           }),
         () => mayCome
       )
-      this.#isDoubtful = false
+      this.#needsNewEpoch = false
       this.#confirmedAtMs = systemClock.wallMs()
     } catch (error) {
       throw this.#explain(error)
     }
   }
 
-  async #askIdentity (): Promise<TransactionIdentity> {
+  async #requestIdentity (): Promise<TransactionIdentity> {
     const { transactionalId, transactionMs: transactionTimeoutMs } = this.#options
     const { producerId = -1, epoch: producerEpoch = -1 } = this.#identity ?? {}
-    return await this.#coordinator.ask(async connection => {
-      const { finalizedFeatures } = await connection.ask(apiVersions, 3, software)
+    return await this.#coordinator.request(async connection => {
+      const { finalizedFeatures } = await connection.request(apiVersions, 3, software)
       const isSecond = finalizedFeatures.some(({ name, maxVersionLevel }) =>
         name === versionFeature && maxVersionLevel >= 2
       )
-      const answer = await connection.ask(initProducerId, 4, {
+      const response = await connection.request(initProducerId, 4, {
         transactionalId,
         transactionTimeoutMs,
         producerId,
         producerEpoch
       })
-      check(answer.errorCode)
+      check(response.errorCode)
       return {
-        producerId: answer.producerId,
-        epoch: answer.producerEpoch,
+        producerId: response.producerId,
+        epoch: response.producerEpoch,
         version: isSecond ? 2 : 1,
         sequences: new Map()
       }
@@ -166,7 +166,7 @@ export class TransactionSession {
   /** Whether a broker can work at the level of transactions. The present level says nothing: it may have risen since the refusal. */
   async #supportsTransactions (): Promise<boolean> {
     try {
-      const { supportedFeatures } = await (await this.#cluster.any()).ask(apiVersions, 3, software)
+      const { supportedFeatures } = await (await this.#cluster.any()).request(apiVersions, 3, software)
       return supportedFeatures.some(({ name, maxVersion }) =>
         name === levelFeature && maxVersion >= transactionsTopic.level
       )
@@ -213,9 +213,14 @@ export class TransactionSession {
   ): Promise<void> {
     const { transactionalId } = this.#options
     const topics = byTopic(partitions, ({ partition }) => partition)
-    await this.#coordinator.ask(async connection => {
-      const answer = await connection.ask(addPartitionsToTxn, 3, { transactionalId, producerId, producerEpoch, topics })
-      const codes = answer.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
+    await this.#coordinator.request(async connection => {
+      const response = await connection.request(addPartitionsToTxn, 3, {
+        transactionalId,
+        producerId,
+        producerEpoch,
+        topics
+      })
+      const codes = response.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
         code => code !== ErrorCode.NONE
       )
       // If one cannot take part the others are not asked.
@@ -232,9 +237,10 @@ export class TransactionSession {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch, version } = identity
     if (version === 1) {
-      await this.#coordinator.ask(async connection =>
+      await this.#coordinator.request(async connection =>
         check(
-          (await connection.ask(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId })).errorCode
+          (await connection.request(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId }))
+            .errorCode
         )
       )
     }
@@ -250,9 +256,9 @@ export class TransactionSession {
       topics
     }
     let unknownSinceMs: number | undefined
-    await new Coordinator(this.#cluster, 'group', groupId).ask(async connection => {
-      const answer = await connection.ask(txnOffsetCommit, requestVersions[version].storeOffsets, request)
-      const codes = answer.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode)
+    await new Coordinator(this.#cluster, 'group', groupId).request(async connection => {
+      const response = await connection.request(txnOffsetCommit, requestVersions[version].storeOffsets, request)
+      const codes = response.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode)
       if (topicIds !== undefined) await this.#checkInput(connection, offsets, topicIds)
       else if (codes.includes(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
         // Brokers also say this where they mean "ask again": only the metadata tell whether something is missing.
@@ -294,12 +300,12 @@ export class TransactionSession {
    * @throws RingMQError  OUTCOME_UNKNOWN: it may be committed; if the cause {@link isEpochError}, it has ended one way or the other. Anything else: it is not
    */
   async commit (identity: TransactionIdentity): Promise<void> {
-    const doubts = { count: 0 }
+    const uncertainAttempts = { count: 0 }
     try {
-      await this.#end(identity, true, doubts)
+      await this.#end(identity, true, uncertainAttempts)
     } catch (error) {
-      this.#isDoubtful = true
-      if (doubts.count === 0 || isOneOf(undecidedErrors, error)) throw error
+      this.#needsNewEpoch = true
+      if (uncertainAttempts.count === 0 || isOneOf(undecidedErrors, error)) throw error
       throw new RingMQError(
         'OUTCOME_UNKNOWN',
         `the coordinator did not answer: the transaction of ${
@@ -320,11 +326,11 @@ export class TransactionSession {
   async abort (identity: TransactionIdentity, failure: unknown, hasLostBatches: boolean): Promise<unknown> {
     const isLost = isOneOf(lostErrors, failure)
     // From version 2 on the next transaction has an epoch of its own, so what comes late is refused.
-    if (identity.version === 1 && (isLost || hasLostBatches)) this.#isDoubtful = true
+    if (identity.version === 1 && (isLost || hasLostBatches)) this.#needsNewEpoch = true
     try {
       await this.#end(identity, false)
     } catch (error) {
-      this.#isDoubtful = true
+      this.#needsNewEpoch = true
       // Only the answer to a new identity tells a producer that was replaced from one whose transaction took too long.
       if (isEpochError(error)) await this.#renew().catch(() => {})
     }
@@ -338,26 +344,26 @@ export class TransactionSession {
     return this.#fenced ?? new RingMQError('TRANSACTION_ABORTED', message, { canRetry: true, cause: failure })
   }
 
-  /** @param doubts  counts attempts that may have done it although they failed */
-  async #end (identity: TransactionIdentity, committed: boolean, doubts = { count: 0 }): Promise<void> {
+  /** @param uncertainAttempts  counts attempts that may have done it although they failed */
+  async #end (identity: TransactionIdentity, committed: boolean, uncertainAttempts = { count: 0 }): Promise<void> {
     const { producerId, epoch: producerEpoch, version } = identity
     const { transactionalId } = this.#options
-    const answer = await this.#coordinator.ask(async connection => {
-      doubts.count++
-      const answer = await connection.ask(endTxn, requestVersions[version].end, {
+    const response = await this.#coordinator.request(async connection => {
+      uncertainAttempts.count++
+      const reply = await connection.request(endTxn, requestVersions[version].end, {
         transactionalId,
         producerId,
         producerEpoch,
         committed
       })
       // A final refusal says that this attempt did nothing.
-      if (answer.errorCode !== ErrorCode.NONE && !isRetriable(answer.errorCode)) doubts.count--
-      check(answer.errorCode)
-      return answer
+      if (reply.errorCode !== ErrorCode.NONE && !isRetriable(reply.errorCode)) uncertainAttempts.count--
+      check(reply.errorCode)
+      return reply
     })
     this.#confirmedAtMs = systemClock.wallMs()
     if (version === 1) return
-    this.#isDoubtful = false
-    this.#identity = { producerId: answer.producerId, epoch: answer.producerEpoch, version, sequences: new Map() }
+    this.#needsNewEpoch = false
+    this.#identity = { producerId: response.producerId, epoch: response.producerEpoch, version, sequences: new Map() }
   }
 }

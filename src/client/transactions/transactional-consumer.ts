@@ -1,18 +1,18 @@
 /** Reads topics as a member of a group, and commits results and offsets together: the work for each message counts once. */
-import { cryptoChance, uuidHex } from '../../base/prng.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { Assignment } from '../consumer/consumer-loop.ts'
 import {
   checkCall,
   loopOptions,
   type TransactionalConsumerOptions,
-  usualRebalanceMs
+  defaultRebalanceMs
 } from '../consumer/consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
-import { PortionSize } from '../consumer/batch-size.ts'
+import { BatchSize } from '../consumer/batch-size.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { TransactionalWorker } from './transactional-work.ts'
@@ -33,7 +33,7 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
   constructor (options: TransactionalConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const { group, transactionalId, timeout } = options ?? {}
     const transactionMs = transactionMsOf({ transactionalId: transactionalId ?? String(group), timeout })
-    const rebalanceMs = Math.min(Math.max(usualRebalanceMs, transactionMs + rebalanceMarginMs), 2 ** 31 - 1)
+    const rebalanceMs = Math.min(Math.max(defaultRebalanceMs, transactionMs + rebalanceMarginMs), 2 ** 31 - 1)
     const loop = loopOptions(options, ['transactionalId', 'timeout'], 'read-committed', rebalanceMs)
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options.deserializers)
@@ -54,14 +54,14 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
     checkCall(work, options)
     const { group, instanceId, messagesMax, sessionMs } = this.options
     const transactionMs = this.#transactionMs
-    const size = new PortionSize(messagesMax, Math.min(transactionMs, sessionMs))
+    const size = new BatchSize(messagesMax, Math.min(transactionMs, sessionMs))
     await this.consume(options, async ({ consume, runTransactions, works, router }, signals) => {
       const handle: TransactionalWorker = async (messages, transaction, context) => {
         const typed = (raw: typeof messages): unknown => work(this.#deserializer.all(raw), transaction, context)
         await traced(group, typed, router.cluster)(messages)
       }
       const transactions = runTransactions({
-        transactionalId: instanceId ?? `${group}-${uuidHex(cryptoChance)}`,
+        transactionalId: instanceId ?? `${group}-${uuidHex(cryptoRandom)}`,
         transactionMs
       })
       const onAssigned = async (assignment: Assignment): Promise<void> => {

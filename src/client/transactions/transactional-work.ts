@@ -2,10 +2,10 @@
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
-import type { Portion } from '../reader/message-feed.ts'
+import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { PassingFailure } from '../consumer/failure-policy.ts'
-import type { PortionSize } from '../consumer/batch-size.ts'
+import type { BatchSize } from '../consumer/batch-size.ts'
 import type { Transaction } from './transaction.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
@@ -18,11 +18,11 @@ export type TransactionalWorker<Key = Buffer, Value = Buffer> = (
 
 export class TransactionalWork implements ReadingWork {
   readonly #reading: Reading
-  readonly #size: PortionSize
+  readonly #size: BatchSize
   readonly #transactions: TransactionRunner
   readonly #work: TransactionalWorker
 
-  constructor (reading: Reading, size: PortionSize, transactions: TransactionRunner, work: TransactionalWorker) {
+  constructor (reading: Reading, size: BatchSize, transactions: TransactionRunner, work: TransactionalWorker) {
     this.#reading = reading
     this.#size = size
     this.#transactions = transactions
@@ -33,7 +33,7 @@ export class TransactionalWork implements ReadingWork {
     return this.#size.messagesMax
   }
 
-  async process ({ messages, next }: Portion): Promise<void> {
+  async process ({ messages, next }: MessageBatch): Promise<void> {
     const { generation, offsets, context } = this.#reading
     let deadline: AbortSignal | undefined
     this.#size.begin()

@@ -1,6 +1,6 @@
 /** The commands of one client that are not answered, in their order. Answers may come in another one; they leave in this. */
 import type { Command } from './commands.ts'
-import { AnswerText } from './answer-text.ts'
+import { ResponseText } from './answer-text.ts'
 import type { Reservation } from './reservations.ts'
 
 /** What is known of a command that the leader was asked for. Each of these is used again and again. */
@@ -14,14 +14,14 @@ export class OpenCommand {
   /** Until then a reserve waits. */
   endsMs = 0
   /** Came before its turn. */
-  answer: Uint8Array | undefined
+  response: Uint8Array | undefined
 }
 
 /** Answers that come before their turn are written here first. */
-const aside = new AnswerText()
+const aside = new ResponseText()
 
-export class AnswerQueue {
-  readonly text = new AnswerText()
+export class ResponseQueue {
+  readonly text = new ResponseText()
   readonly #commands: OpenCommand[] = []
   readonly #countMax: number
   #first = 0
@@ -54,25 +54,25 @@ export class AnswerQueue {
   }
 
   /** Adds an answer that is known at once. */
-  say (answer: Uint8Array): void {
-    if (this.#count === 0) this.text.bytes(answer)
-    else this.at(this.open()).answer = answer
+  add (response: Uint8Array): void {
+    if (this.#count === 0) this.text.bytes(response)
+    else this.at(this.open()).response = response
   }
 
   /** Returns where to write the answer of a command. {@link close} must follow at once. */
-  write (part: number): AnswerText {
+  write (part: number): ResponseText {
     return part === this.#first ? this.text : aside
   }
 
   close (part: number): void {
     if (part !== this.#first) {
-      this.at(part).answer = Uint8Array.from(aside.take())
+      this.at(part).response = Uint8Array.from(aside.take())
       return
     }
     this.#shift()
-    for (let answer; this.#count > 0 && (answer = this.at(this.#first).answer) !== undefined; this.#shift()) {
-      this.text.bytes(answer)
-      this.at(this.#first).answer = undefined
+    for (let response; this.#count > 0 && (response = this.at(this.#first).response) !== undefined; this.#shift()) {
+      this.text.bytes(response)
+      this.at(this.#first).response = undefined
     }
   }
 
@@ -80,7 +80,7 @@ export class AnswerQueue {
   eachOpen (callback: (command: OpenCommand) => void): void {
     for (let i = 0; i < this.#count; i++) {
       const command = this.at((this.#first + i) & (this.#countMax - 1))
-      if (command.answer === undefined) callback(command)
+      if (command.response === undefined) callback(command)
     }
   }
 

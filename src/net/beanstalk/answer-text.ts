@@ -3,7 +3,7 @@
 const line = (text: string): Uint8Array => Buffer.from(`${text}\r\n`)
 
 /** Answers that are always the same. */
-export const answers = {
+export const responses = {
   badFormat: line('BAD_FORMAT'),
   buried: line('BURIED'),
   deadlineSoon: line('DEADLINE_SOON'),
@@ -36,7 +36,7 @@ const bytesMin = 256
 const keptBytesMax = 4096
 const nothing = Buffer.alloc(0)
 
-export class AnswerText {
+export class ResponseText {
   #bytes = nothing
   #end = 0
 

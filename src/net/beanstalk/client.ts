@@ -8,15 +8,15 @@ import type { ClaimedJob, JobDone, JobsClaimed, JobState } from '../../actors/jo
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
-import { AnswerQueue, type OpenCommand } from './answer-queue.ts'
-import { answers, words, type AnswerText } from './answer-text.ts'
+import { ResponseQueue, type OpenCommand } from './answer-queue.ts'
+import { responses, words, type ResponseText } from './answer-text.ts'
 import { readCommand, type Command } from './commands.ts'
-import type { JobAsker, JobQuestion } from './jobs-port.ts'
+import type { JobRequester, JobRequestBody } from './jobs-port.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { yamlTubes } from './stats.ts'
-import { writeAnswer, yamlAnswer } from './write-answer.ts'
+import { writeResponse, yamlResponse } from './write-answer.ts'
 
 /** Commands of one client that may be under way; above it the client's socket is not read. A power of two. */
 const commandsMax = 64
@@ -48,10 +48,10 @@ export interface ClientLine {
   quit(): void
 }
 
-export class Client implements JobAsker {
+export class Client implements JobRequester {
   readonly #host: ClientHost
   readonly #connection: ClientLine
-  readonly #queue = new AnswerQueue(commandsMax)
+  readonly #queue = new ResponseQueue(commandsMax)
   readonly #reservations = new Reservations()
   #used = defaultTube
   /** Replaced, never changed: claims that are under way hold it. */
@@ -65,9 +65,9 @@ export class Client implements JobAsker {
   #isProducer = false
   #isWorker = false
   /** It does not wait for jobs any more: it sends nothing after what it has sent. */
-  #isPatient = true
+  #mayWait = true
   #isGone = false
-  #isBlameless = false
+  #isShutdown = false
 
   constructor (host: ClientHost, connection: ClientLine) {
     this.#host = host
@@ -75,20 +75,20 @@ export class Client implements JobAsker {
     host.tubes.change(defaultTube, 1, 1)
   }
 
-  get hasRoom (): boolean {
+  get hasCapacity (): boolean {
     return !this.#queue.isFull
   }
   get openCommands (): number {
     return this.#queue.count
   }
   /** What has not been sent. */
-  get text (): AnswerText {
+  get text (): ResponseText {
     return this.#queue.text
   }
 
   /** Waits for a job end now, and later ones do not begin. */
-  hurry (): void {
-    this.#isPatient = false
+  stopWaiting (): void {
+    this.#mayWait = false
     this.#queue.eachOpen(({ name, token }) => {
       if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token })
     })
@@ -96,19 +96,19 @@ export class Client implements JobAsker {
 
   /**
    * The client is gone: others may have its jobs. What is under way is done, and whatever it brings is given back.
-   * @param isBlameless  the broker stops, so the jobs get their attempts back
+   * @param isShutdown  the broker stops, so the jobs get their attempts back
    */
-  leave (isBlameless = false): void {
+  leave (isShutdown = false): void {
     if (this.#isGone) return
     this.#isGone = true
-    this.#isPatient = false
-    this.#isBlameless = isBlameless
+    this.#mayWait = false
+    this.#isShutdown = isShutdown
     const claims: number[] = []
     this.#queue.eachOpen(({ name, token }) => {
       if (isClaim(name)) claims.push(token)
     })
     this.#abandon(claims, true)
-    this.#abandon(this.#reservations.tokens(), isBlameless)
+    this.#abandon(this.#reservations.tokens(), isShutdown)
     const { tubes, metrics: row } = this.#host
     tubes.change(this.#used, -1, 0)
     for (const tube of this.#watched) tubes.change(tube, 0, -1)
@@ -120,14 +120,14 @@ export class Client implements JobAsker {
 
   /** @returns false: the command must wait for the answers before it */
   takeLine (line: Line): boolean {
-    if (line.hasZero) return this.#say(answers.badFormat)
+    if (line.hasZero) return this.#respondNow(responses.badFormat)
     const command = readCommand(line)
-    if (command === undefined) return this.#say(answers.unknownCommand)
+    if (command === undefined) return this.#respondNow(responses.unknownCommand)
     switch (command.name) {
       case 'put':
         return this.#put(command, line)
       case 'reserve':
-        return line.isOver ? this.#reserve(command, -1) : this.#say(answers.badFormat)
+        return line.isOver ? this.#reserve(command, -1) : this.#respondNow(responses.badFormat)
       case 'reserve-with-timeout':
         return this.#reserve(command, line.looseInteger(63) ?? 0)
       case 'delete':
@@ -193,20 +193,20 @@ export class Client implements JobAsker {
       case 'list-tubes':
         return this.#listTubes(command, line.isOver ? '' : undefined)
       case 'list-tube-used':
-        return this.#tellOwn(command, line, () => `USING ${this.#used}\r\n`)
+        return this.#respondLocally(command, line, () => `USING ${this.#used}\r\n`)
       case 'list-tubes-watched':
-        return this.#tellOwn(command, line, () => yamlAnswer(yamlTubes(this.#watched)))
+        return this.#respondLocally(command, line, () => yamlResponse(yamlTubes(this.#watched)))
       case 'quit':
         return this.#quit()
     }
   }
 
   takeLongLine (): void {
-    this.#say(answers.badFormat)
+    this.#respondNow(responses.badFormat)
   }
 
   takeSkipped (): void {
-    this.#say(answers.jobTooBig)
+    this.#respondNow(responses.jobTooBig)
   }
 
   /** @param memory  of the pool, the client's from now on; the body is in front */
@@ -214,7 +214,7 @@ export class Client implements JobAsker {
     const { pool, port, isDraining } = this.#host
     if (!isEnded || isDraining) {
       pool.release(memory)
-      this.#say(isEnded ? answers.draining : answers.expectedCrlf)
+      this.#respondNow(isEnded ? responses.draining : responses.expectedCrlf)
       return
     }
     const part = this.#open('put')
@@ -235,9 +235,11 @@ export class Client implements JobAsker {
     const delaySeconds = line.uint32()
     const ttrSeconds = line.uint32()
     const bytes = line.uint32()
-    if (priority === -1 || delaySeconds === -1 || ttrSeconds === -1 || bytes === -1) return this.#say(answers.badFormat)
+    if (priority === -1 || delaySeconds === -1 || ttrSeconds === -1 || bytes === -1) {
+      return this.#respondNow(responses.badFormat)
+    }
     const isTooBig = bytes > this.#host.jobBytesMax
-    if (!isTooBig && !line.isOver) return this.#say(answers.badFormat)
+    if (!isTooBig && !line.isOver) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, put, put | ownDelete)) return false
     if (isTooBig) {
       this.#connection.skipBody(bytes)
@@ -256,7 +258,7 @@ export class Client implements JobAsker {
 
   /** @param seconds  negative: without end */
   #reserve (command: Command, seconds: number): boolean {
-    if (Number.isNaN(seconds)) return this.#say(answers.badFormat)
+    if (Number.isNaN(seconds)) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, ownDelete)) return false
     this.#work()
     const { port, metrics: row } = this.#host
@@ -272,19 +274,19 @@ export class Client implements JobAsker {
   /** The leader waits for a job; it is told to come back before that is too late for one that the client has. */
   #claim (part: number, { token, endsMs }: OpenCommand): void {
     const { port } = this.#host
-    const waitMs = this.#isPatient ? Math.min(endsMs - port.now, this.#reservations.waitMs(port.now), claimMsMax) : 0
-    const question: JobQuestion = {
+    const waitMs = this.#mayWait ? Math.min(endsMs - port.now, this.#reservations.waitMs(port.now), claimMsMax) : 0
+    const request: JobRequestBody = {
       kind: 'claim-jobs',
       tubes: this.#watched,
       limit: 1,
       token,
       waitMs: Math.max(0, Math.ceil(waitMs))
     }
-    port.ask(this, part, question, question.waitMs)
+    port.ask(this, part, request, request.waitMs)
   }
 
   #delete (command: Command, id: number): boolean {
-    if (id === -1) return this.#say(answers.badFormat)
+    if (id === -1) return this.#respondNow(responses.badFormat)
     if (!this.#mayBegin(put | ownDelete)) return false
     const reservation = this.#reservations.get(id)
     if (
@@ -294,16 +296,16 @@ export class Client implements JobAsker {
         reservation === undefined ? 0 : put | ownDelete
       )
     ) return false
-    if (id === 0) return this.#say(answers.notFound)
+    if (id === 0) return this.#respondNow(responses.notFound)
     this.#finish(command, id, 'deleted', -1, 0)
     return true
   }
 
   /** `release` and `bury`: only who has reserved the job may do that. */
   #giveUp (command: Command, id: number, priority: number, delaySeconds: number): boolean {
-    if (id === -1 || priority === -1 || delaySeconds === -1) return this.#say(answers.badFormat)
+    if (id === -1 || priority === -1 || delaySeconds === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
-    if (this.#reservations.get(id) === undefined) return this.#say(answers.notFound)
+    if (this.#reservations.get(id) === undefined) return this.#respondNow(responses.notFound)
     this.#finish(command, id, command.name === 'bury' ? 'buried' : 'ready', priority, delaySeconds * 1000)
     return true
   }
@@ -325,30 +327,30 @@ export class Client implements JobAsker {
   }
 
   #touch (command: Command, id: number): boolean {
-    if (id === -1) return this.#say(answers.badFormat)
+    if (id === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
     const reservation = this.#reservations.get(id)
-    if (reservation === undefined) return this.#say(answers.notFound)
+    if (reservation === undefined) return this.#respondNow(responses.notFound)
     const part = this.#open(command.name)
     this.#queue.at(part).reservation = reservation
     this.#host.port.ask(this, part, { kind: 'extend-job', id, token: reservation.token }, 0)
     return true
   }
 
-  #askById (command: Command, id: number, questionOf: (id: number) => JobQuestion): boolean {
-    if (id === -1) return this.#say(answers.badFormat)
+  #askById (command: Command, id: number, requestOf: (id: number) => JobRequestBody): boolean {
+    if (id === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
-    return id === 0 ? this.#say(answers.notFound) : this.#ask(command, questionOf(id))
+    return id === 0 ? this.#respondNow(responses.notFound) : this.#ask(command, requestOf(id))
   }
 
   #peek (command: Command, line: Line, state: JobState): boolean {
-    if (!line.isOver) return this.#say(answers.badFormat)
+    if (!line.isOver) return this.#respondNow(responses.badFormat)
     return this.#begin(command, other, 0) &&
       this.#ask(command, { kind: 'find-job', id: 0, tube: this.#used, state, limit: 1, withBody: true })
   }
 
   #kick (command: Command, limit: number): boolean {
-    if (Number.isNaN(limit)) return this.#say(answers.badFormat)
+    if (Number.isNaN(limit)) return this.#respondNow(responses.badFormat)
     return this.#begin(command, other, 0) &&
       this.#ask(command, { kind: 'kick-jobs', tube: this.#used, limit: limit >>> 0 })
   }
@@ -357,69 +359,71 @@ export class Client implements JobAsker {
     line.skipSpaces()
     const tube = line.tube()
     const seconds = line.lastUint32()
-    if (tube === undefined || seconds === -1) return this.#say(answers.badFormat)
+    if (tube === undefined || seconds === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
     this.#host.tubes.tell()
     return this.#ask(command, { kind: 'pause-tube', tube, pauseMs: seconds * 1000 })
   }
 
   #listTubes (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#say(answers.badFormat)
+    if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
     this.#host.tubes.tell()
     return this.#ask(command, { kind: 'list-tubes', tube, limit: tubesMax })
   }
 
-  #ask ({ name }: Command, question: JobQuestion): true {
+  #ask ({ name }: Command, request: JobRequestBody): true {
     const part = this.#open(name)
-    if (question.kind === 'claim-job') this.#queue.at(part).token = question.token
-    this.#host.port.ask(this, part, question, 0)
+    if (request.kind === 'claim-job') this.#queue.at(part).token = request.token
+    this.#host.port.ask(this, part, request, 0)
     return true
   }
 
   #use (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#say(answers.badFormat)
+    if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, 0, put | ownDelete)) return false
-    if (!this.#host.tubes.hasRoom(tube)) return this.#say(answers.outOfMemory)
+    if (!this.#host.tubes.hasCapacity(tube)) return this.#respondNow(responses.outOfMemory)
     this.#host.tubes.change(tube, 1, 0)
     this.#host.tubes.change(this.#used, -1, 0)
     this.#used = tube
-    return this.#say(Buffer.from(`USING ${tube}\r\n`))
+    return this.#respondNow(Buffer.from(`USING ${tube}\r\n`))
   }
 
   #watch (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#say(answers.badFormat)
+    if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, 0, put | ownDelete)) return false
     if (!this.#watched.includes(tube)) {
-      if (this.#watched.length === watchedMax || !this.#host.tubes.hasRoom(tube)) return this.#say(answers.outOfMemory)
+      if (this.#watched.length === watchedMax || !this.#host.tubes.hasCapacity(tube)) {
+        return this.#respondNow(responses.outOfMemory)
+      }
       this.#watched = [...this.#watched, tube]
       this.#host.tubes.change(tube, 0, 1)
     }
-    return this.#sayWatching()
+    return this.#respondWatching()
   }
 
   #ignore (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#say(answers.badFormat)
+    if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, 0, put | ownDelete)) return false
     const index = this.#watched.indexOf(tube)
     if (index !== -1) {
-      if (this.#watched.length === 1) return this.#say(answers.notIgnored)
+      if (this.#watched.length === 1) return this.#respondNow(responses.notIgnored)
       // The last one takes its place, as `list-tubes-watched` of beanstalkd shows.
       const watched = this.#watched.with(index, this.#watched.at(-1)!)
       watched.pop()
       this.#watched = watched
       this.#host.tubes.change(tube, 0, -1)
     }
-    return this.#sayWatching()
+    return this.#respondWatching()
   }
 
-  #sayWatching (): true {
-    return this.#say(Buffer.from(`WATCHING ${this.#watched.length}\r\n`))
+  #respondWatching (): true {
+    return this.#respondNow(Buffer.from(`WATCHING ${this.#watched.length}\r\n`))
   }
 
-  #tellOwn (command: Command, line: Line, text: () => string): boolean {
-    if (!line.isOver) return this.#say(answers.badFormat)
-    return this.#begin(command, 0, put | ownDelete) && this.#say(Buffer.from(text()))
+  #respondLocally (command: Command, line: Line, text: () => string): boolean {
+    if (!line.isOver) return this.#respondNow(responses.badFormat)
+    return this.#begin(command, 0, put | ownDelete) && this.#respondNow(Buffer.from(text()))
   }
 
   #quit (): boolean {
@@ -456,15 +460,15 @@ export class Client implements JobAsker {
   }
 
   /** An answer that needs nobody else. */
-  #say (answer: Uint8Array): true {
-    this.#queue.say(answer)
+  #respondNow (response: Uint8Array): true {
+    this.#queue.add(response)
     this.#connection.dirty()
     return true
   }
 
   // ---- what the leader answers
 
-  answered (part: number, reply: Reply | undefined): void {
+  onReply (part: number, reply: Reply | undefined): void {
     const open = this.#queue.at(part)
     const { name, memory } = open
     if (memory !== undefined) {
@@ -474,9 +478,9 @@ export class Client implements JobAsker {
     const errorCode = reply === undefined ? ErrorCode.UNKNOWN_SERVER_ERROR : (reply as JobDone).errorCode
     if (errorCode !== ErrorCode.NONE) {
       this.#takeBack(open)
-      this.#answer(
+      this.#respond(
         part,
-        name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? answers.outOfMemory : answers.internalError
+        name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? responses.outOfMemory : responses.internalError
       )
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
@@ -495,7 +499,7 @@ export class Client implements JobAsker {
       if (name === 'touch' && (reply as JobDone).isDone) {
         this.#reservations.extend(open.reservation!, this.#host.port.now)
       }
-      writeAnswer(this.#queue.write(part), name, reply!, this.#host)
+      writeResponse(this.#queue.write(part), name, reply!, this.#host)
       this.#close(part)
     }
   }
@@ -507,10 +511,10 @@ export class Client implements JobAsker {
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
-    } else if (open.name === 'reserve-job') this.#answer(part, answers.notFound)
-    else if (!this.#isPatient) this.#answer(part, answers.timedOut)
-    else if (this.#reservations.waitMs(now) <= 0) this.#answer(part, answers.deadlineSoon)
-    else if (now >= open.endsMs) this.#answer(part, answers.timedOut)
+    } else if (open.name === 'reserve-job') this.#respond(part, responses.notFound)
+    else if (!this.#mayWait) this.#respond(part, responses.timedOut)
+    else if (this.#reservations.waitMs(now) <= 0) this.#respond(part, responses.deadlineSoon)
+    else if (now >= open.endsMs) this.#respond(part, responses.timedOut)
     else this.#claim(part, open)
   }
 
@@ -518,17 +522,17 @@ export class Client implements JobAsker {
   #takeBack ({ name, token, reservation }: OpenCommand): void {
     if (isClaim(name)) this.#abandon([token], true)
     else if (reservation !== undefined && name !== 'touch') {
-      if (this.#isGone) this.#abandon([reservation.token], this.#isBlameless)
+      if (this.#isGone) this.#abandon([reservation.token], this.#isShutdown)
       else this.#reservations.restore(reservation)
     }
   }
 
   #abandon (tokens: readonly number[], postpone: boolean): void {
-    if (tokens.length > 0) this.#host.port.ask(nobody, 0, { kind: 'abandon-jobs', tokens, postpone }, 0)
+    if (tokens.length > 0) this.#host.port.ask(ignoreReply, 0, { kind: 'abandon-jobs', tokens, postpone }, 0)
   }
 
-  #answer (part: number, answer: Uint8Array): void {
-    this.#queue.write(part).bytes(answer)
+  #respond (part: number, response: Uint8Array): void {
+    this.#queue.write(part).bytes(response)
     this.#close(part)
   }
 
@@ -544,4 +548,4 @@ export class Client implements JobAsker {
 const isReserve = (name: Command['name']): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (name: Command['name']): boolean => isReserve(name) || name === 'reserve-job'
 /** Needs no answer; the question is asked again until there is one. */
-const nobody: JobAsker = { answered: () => {} }
+const ignoreReply: JobRequester = { onReply: () => {} }

@@ -25,7 +25,7 @@ const bodyBytesPerSecondMin = 16 * 1024
 
 export interface InputOwner {
   /** Whether one more command can have an answer. */
-  readonly hasRoom: boolean
+  readonly hasCapacity: boolean
   /** Handles the line `bytes[start..end)`, which is borrowed. @returns false: not now, offer it again after {@link Input.resume} */
   takeLine(bytes: Uint8Array, start: number, end: number): boolean
   /** Gets the beginning of a line that is too long, before the rest is skipped. */
@@ -36,7 +36,7 @@ export interface InputOwner {
   /** All that was to be read over has come. */
   takeSkipped(): void
   /** Everything has been handled that had come: read on. */
-  goOn(): void
+  resume(): void
   /** There is no memory for what must be kept. Nothing follows. */
   starved(): void
 }
@@ -132,7 +132,7 @@ export class Input implements FrameWaiter {
       if (this.#isClosed) return
       this.#dropKept(next)
     }
-    if (!this.waits) this.#owner.goOn()
+    if (!this.waits) this.#owner.resume()
   }
 
   /** Whether the body that has begun comes so slowly that its client may only want to hold memory. @param elapsedMs  since the last call */
@@ -198,7 +198,7 @@ export class Input implements FrameWaiter {
   /** Handles what is in `bytes[at..end)`. @returns where it must wait, or `end` */
   #consume (bytes: Uint8Array, at: number, end: number): number {
     this.#isConsuming = true
-    while (at < end && !this.#waitsForMemory && !this.#isClosed && this.#owner.hasRoom) {
+    while (at < end && !this.#waitsForMemory && !this.#isClosed && this.#owner.hasCapacity) {
       let next
       if (this.#bodyBytes > 0) next = this.#fill(bytes, at, end)
       else if (this.#skipBytes > 0) next = this.#skip(at, end)

@@ -16,8 +16,8 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
-import { type Chance, uint53 } from '../../base/prng.ts'
-import type { JobAsker, JobNotice, JobQuestion, JobsPort } from './jobs-port.ts'
+import { type RandomSource, uint53 } from '../../base/prng.ts'
+import type { JobRequester, JobNotice, JobRequestBody, JobsPort } from './jobs-port.ts'
 import type { Flushable, Gateway, TimeWaiter } from '../gateway/gateway.ts'
 import type { Requester } from '../gateway/requests-in-flight.ts'
 import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
@@ -59,12 +59,12 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #movedTerm = 0
   #attempts = 0
 
-  constructor (gateway: Gateway, chance: Chance, logger: Logger) {
+  constructor (gateway: Gateway, random: RandomSource, logger: Logger) {
     this.#gateway = gateway
     this.#logger = logger
     // Among so many numbers no two runs of brokers meet.
-    this.self = chance.uint32() as ActorId
-    this.#token = uint53(chance)
+    this.self = random.uint32() as ActorId
+    this.#token = uint53(random)
   }
 
   get now (): number {
@@ -84,8 +84,8 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     this.#gateway.turnEnd()
   }
 
-  ask (asker: JobAsker, part: number, request: JobQuestion, waitMs: number): void {
-    const attempt = new JobAttempt(this, asker, part, request, waitMs)
+  ask (requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
+    const attempt = new JobAttempt(this, requester, part, request, waitMs)
     attempt.number = ++this.#attempts
     if (this.#waiting.length > 0) this.#waiting.push(attempt)
     else attempt.send()
@@ -98,7 +98,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   /** Sends the request to the current leader. @returns false: there is none */
-  sendToLeader (attempt: JobAttempt, request: JobQuestion, responseMs: number): boolean {
+  sendToLeader (attempt: JobAttempt, request: JobRequestBody, responseMs: number): boolean {
     const leader = this.#findLeader()
     if (leader === undefined) return false
     const addressed = addressTo(leader, this.#gateway.links, request, responseMs)
@@ -188,7 +188,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 }
 
 /** Nothing was done, and another leader may do it, or this one in a moment. */
-const refused: ReadonlySet<number> = new Set([
+const retriableCodes: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.THROTTLING_QUOTA_EXCEEDED
@@ -203,9 +203,9 @@ class JobAttempt implements Requester {
   /** 0 unless it is in flight to another broker. */
   correlation = 0
   readonly #jobs: JobsLeader
-  readonly #asker: JobAsker
+  readonly #requester: JobRequester
   readonly #part: number
-  readonly #request: JobQuestion
+  readonly #request: JobRequestBody
   /** Until then the leader may wait. */
   readonly #waitEndMs: number
   /** When it is given up; 0: nobody has refused it. */
@@ -213,9 +213,9 @@ class JobAttempt implements Requester {
   /** When it was given to a leader last. */
   #sentMs = 0
 
-  constructor (jobs: JobsLeader, asker: JobAsker, part: number, request: JobQuestion, waitMs: number) {
+  constructor (jobs: JobsLeader, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number) {
     this.#jobs = jobs
-    this.#asker = asker
+    this.#requester = requester
     this.#part = part
     this.#request = request
     this.#waitEndMs = jobs.now + waitMs
@@ -238,10 +238,10 @@ class JobAttempt implements Requester {
     this.#jobs.settled(this)
     if (reply.kind === 'undeliverable') {
       if (!isRepeatable(this.#request) && (reply as Undeliverable).reason !== 'mailbox-full') {
-        this.#asker.answered(this.#part, undefined)
+        this.#requester.onReply(this.#part, undefined)
       } else this.#retry()
-    } else if (refused.has((reply as JobDone).errorCode)) this.#retry()
-    else this.#asker.answered(this.#part, reply)
+    } else if (retriableCodes.has((reply as JobDone).errorCode)) this.#retry()
+    else this.#requester.onReply(this.#part, reply)
   }
 
   #retry (): void {
@@ -249,6 +249,6 @@ class JobAttempt implements Requester {
     // A leader that had it for a while was there: this is another change of leaders.
     if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + againMsMax
     if (now < this.#endMs) this.#jobs.retry(this)
-    else this.#asker.answered(this.#part, undefined)
+    else this.#requester.onReply(this.#part, undefined)
   }
 }

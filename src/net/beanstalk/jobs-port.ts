@@ -1,20 +1,20 @@
 /** What the clients' sessions need of the broker around them. */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { JobMessage, JobRequest } from '../../actors/jobs/messages.ts'
-import type { Question, Reply } from '../../runtime/actor.ts'
+import type { RequestBody, Reply } from '../../runtime/actor.ts'
 import type { Flushable } from '../gateway/gateway.ts'
 
-export type JobQuestion = Question<JobRequest>
+export type JobRequestBody = RequestBody<JobRequest>
 /** What is told and not answered. */
 export type JobNotice = Exclude<JobMessage, JobRequest>
 
 /** Whoever asked. */
-export interface JobAsker {
+export interface JobRequester {
   /**
    * @param part   the number that the asker gave its question
    * @param reply  borrowed, bytes inside too; undefined: nobody who leads has answered, and nothing is known of what was asked for
    */
-  answered(part: number, reply: Reply | undefined): void
+  onReply(part: number, reply: Reply | undefined): void
 }
 
 export interface JobsPort {
@@ -27,7 +27,7 @@ export interface JobsPort {
    * there is one.
    * @param waitMs  how long the leader itself may wait before it answers
    */
-  ask(asker: JobAsker, part: number, question: JobQuestion, waitMs: number): void
+  ask(requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void
   /** Tells the leader, if there is one. The last `use-tubes` is told to later ones too, before they are asked anything. */
   tell(notice: JobNotice): void
   /** Returns a token that nobody has used. */

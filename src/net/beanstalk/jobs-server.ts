@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
-import { Complaints } from '../complaints.ts'
+import { RateLimitedLogger } from '../complaints.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
@@ -52,7 +52,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly jobBytesMax: number
   isDraining = false
   readonly #options: JobsServerOptions
-  readonly #complaints: Complaints
+  readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** Each flush hands over one piece: there is nothing to join. */
@@ -71,13 +71,13 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options
-    this.#complaints = new Complaints(parts.logger)
+    this.#warnings = new RateLimitedLogger(parts.logger)
     this.#sockets = parts.sockets
   }
 
   /** Takes a socket that was accepted. */
   accept (handle: unknown, remote: string): void {
-    const refusal = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
+    const rejection = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
     const session = new Session(this, owner => new Connection({
       id: this.#next++,
       handle,
@@ -93,13 +93,13 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#sessions.add(session)
     this.metrics.add(metrics.jobConnectionsOpened)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
-    if (refusal !== undefined) session.connection.destroy(refusal)
+    if (rejection !== undefined) session.connection.destroy(rejection)
   }
 
   closed (session: Session): void {
     this.#sessions.delete(session)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
-    logClosed(this.#complaints, session.connection, this.port.now, 'connection of a job client closed')
+    logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
   }
 
   turnEnded (): void {
@@ -109,7 +109,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   /** To be called every few seconds. */
   sweep (elapsedMs: number): void {
     for (const session of this.#sessions) session.sweep(elapsedMs)
-    if (this.#sessions.size > 0) this.tubes.tellAgain()
+    if (this.#sessions.size > 0) this.tubes.resend()
   }
 
   /** Commands that are not answered, waits for a job apart. */

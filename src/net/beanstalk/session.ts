@@ -65,8 +65,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     return this.#input.waits
   }
 
-  get hasRoom (): boolean {
-    return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasRoom
+  get hasCapacity (): boolean {
+    return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasCapacity
   }
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
@@ -93,7 +93,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#client.takeSkipped()
   }
 
-  goOn (): void {
+  resume (): void {
     this.connection.resume()
     if (this.#hasEnded) this.dirty()
   }
@@ -105,7 +105,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   /** The client may still wait for answers. */
   ended (): void {
     this.#hasEnded = true
-    this.#client.hurry()
+    this.#client.stopWaiting()
     this.dirty()
   }
 
@@ -146,18 +146,18 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
       if (!hasLeft) this.#unsent++
       text.taken(hasLeft)
     }
-    this.#goOn()
+    this.#resume()
     if (this.#hasEnded && this.#client.openCommands === 0 && !this.#input.isBehind && text.size === 0) this.end('')
   }
 
   /** The client has taken a piece. */
   release (): void {
     this.#unsent--
-    this.#goOn()
+    this.#resume()
   }
 
   /** Answers have made room, for what the client has sent already too. */
-  #goOn (): void {
+  #resume (): void {
     if (this.#input.isBehind) this.#input.resume()
   }
 }

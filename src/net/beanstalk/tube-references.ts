@@ -12,14 +12,14 @@ export class TubeReferences {
   readonly #port: JobsPort
   readonly #counts = new Map<string, { using: number, watching: number }>([[defaultTube, { using: 0, watching: 0 }]])
   #hasChanged = false
-  #toldMs = -Infinity
+  #sentMs = -Infinity
 
   constructor (port: JobsPort) {
     this.#port = port
   }
 
   /** Whether one more client can refer to the tube. */
-  hasRoom (tube: string): boolean {
+  hasCapacity (tube: string): boolean {
     return this.#counts.size < tubesMax || this.#counts.has(tube)
   }
 
@@ -36,18 +36,18 @@ export class TubeReferences {
 
   /** Tells the leader what has changed, if that is not too much work so soon. */
   maybeTell (): void {
-    if (this.#port.now - this.#toldMs >= this.#counts.size / tubesPerMs) this.tell()
+    if (this.#port.now - this.#sentMs >= this.#counts.size / tubesPerMs) this.tell()
   }
 
   /** Tells the leader what has changed: its next answer depends on it. */
   tell (): void {
-    if (this.#hasChanged) this.tellAgain()
+    if (this.#hasChanged) this.resend()
   }
 
   /** The leader forgets what it is not told again. */
-  tellAgain (): void {
+  resend (): void {
     this.#hasChanged = false
-    this.#toldMs = this.#port.now
+    this.#sentMs = this.#port.now
     this.#port.tell({
       kind: 'use-tubes',
       from: this.#port.self,

@@ -2,49 +2,49 @@
 import type { JobDone, JobFound, JobsKicked, JobsPut, TubesListed } from '../../actors/jobs/messages.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
-import { answers, words, type AnswerText } from './answer-text.ts'
+import { responses, words, type ResponseText } from './answer-text.ts'
 import type { Command } from './commands.ts'
 import type { ClientHost } from './client-host.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'
 
 /** What a command says that has done what it was to do. */
 const done = {
-  delete: answers.deleted,
-  release: answers.released,
-  bury: answers.buried,
-  touch: answers.touched,
-  'kick-job': answers.kicked,
-  'pause-tube': answers.paused
+  delete: responses.deleted,
+  release: responses.released,
+  bury: responses.buried,
+  touch: responses.touched,
+  'kick-job': responses.kicked,
+  'pause-tube': responses.paused
 } as const
 
 /** @param reply  without an error */
-export function writeAnswer (text: AnswerText, name: Command['name'], reply: Reply, host: ClientHost): void {
+export function writeResponse (text: ResponseText, name: Command['name'], reply: Reply, host: ClientHost): void {
   switch (reply.kind) {
     case 'jobs-put':
       host.metrics.add(metrics.jobsPut)
       text.bytes(words.inserted).number((reply as JobsPut).ids[0]!).end()
       break
     case 'job-done':
-      text.bytes((reply as JobDone).isDone ? done[name as keyof typeof done] : answers.notFound)
+      text.bytes((reply as JobDone).isDone ? done[name as keyof typeof done] : responses.notFound)
       break
     case 'jobs-kicked':
       text.bytes(words.kicked).number((reply as JobsKicked).count).end()
       break
     case 'job-found': {
       const [job] = (reply as JobFound).jobs
-      if (job === undefined) text.bytes(answers.notFound)
-      else if (name === 'stats-job') text.bytes(Buffer.from(yamlAnswer(jobStats(job, host.wallMs()))))
+      if (job === undefined) text.bytes(responses.notFound)
+      else if (name === 'stats-job') text.bytes(Buffer.from(yamlResponse(jobStats(job, host.wallMs()))))
       else text.job(words.found, job.id, job.body)
       break
     }
     case 'tubes-listed': {
       const { tubes } = reply as TubesListed
-      if (name === 'stats') text.bytes(Buffer.from(yamlAnswer(serverStats(tubes, host.stats()))))
-      else if (name === 'list-tubes') text.bytes(Buffer.from(yamlAnswer(yamlTubes(tubes.map(tube => tube.name)))))
-      else text.bytes(tubes.length === 0 ? answers.notFound : Buffer.from(yamlAnswer(tubeStats(tubes[0]!))))
+      if (name === 'stats') text.bytes(Buffer.from(yamlResponse(serverStats(tubes, host.stats()))))
+      else if (name === 'list-tubes') text.bytes(Buffer.from(yamlResponse(yamlTubes(tubes.map(tube => tube.name)))))
+      else text.bytes(tubes.length === 0 ? responses.notFound : Buffer.from(yamlResponse(tubeStats(tubes[0]!))))
       break
     }
   }
 }
 
-export const yamlAnswer = (text: string): string => `OK ${Buffer.byteLength(text)}\r\n${text}\r\n`
+export const yamlResponse = (text: string): string => `OK ${Buffer.byteLength(text)}\r\n${text}\r\n`

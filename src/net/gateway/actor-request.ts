@@ -5,8 +5,8 @@ import type { JobRequest } from '../../actors/jobs/messages.ts'
 import type { PartitionRequest } from '../../actors/partition/messages.ts'
 import type { TransactionRequest, WriteMarkers } from '../../actors/transactions/messages.ts'
 import type { AskPartition } from '../../replica/link-messages.ts'
-import type { Question } from '../../runtime/actor.ts'
+import type { RequestBody } from '../../runtime/actor.ts'
 
-export type ActorRequest = Question<
+export type ActorRequest = RequestBody<
   PartitionRequest | ControllerRequest | GroupRequest | JobRequest | TransactionRequest | WriteMarkers | AskPartition
 >

@@ -42,7 +42,7 @@ const requestsPerFrame = 2048
 export interface GatewayOptions {
   readonly self: ActorId
   /** The incarnation of this actor. */
-  readonly life: number
+  readonly incarnation: number
   readonly controller: ActorId
   /** The coordinator that keeps all groups in memory, see {@link Coordinators}. */
   readonly groups: ActorId
@@ -117,15 +117,15 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, life, controller, groups, links, runtime, credits }: GatewayOptions) {
+  constructor ({ self, incarnation, controller, groups, links, runtime, credits }: GatewayOptions) {
     this.self = self
     this.controller = controller
     this.links = links
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits
-    this.#inFlight = new RequestsInFlight(life, (target, bytes) => {
-      if (bytes > 0) this.giveBack(target, bytes)
+    this.#inFlight = new RequestsInFlight(incarnation, (target, bytes) => {
+      if (bytes > 0) this.release(target, bytes)
       if (this.#waiters.length > 0) this.#resumeWaiters()
     })
   }
@@ -210,7 +210,7 @@ export class Gateway implements Actor {
     deadlineMs: number
   ): number {
     if (this.#inFlight.capacity === 0) {
-      if (bytes > 0) this.giveBack(target, bytes)
+      if (bytes > 0) this.release(target, bytes)
       requester.handleResponse(part, tooManyInFlight)
       return 0
     }
@@ -269,7 +269,7 @@ export class Gateway implements Actor {
   }
 
   /** Gives back credit that was taken for a request that was not sent. */
-  giveBack (target: ActorId, bytes: number): void {
+  release (target: ActorId, bytes: number): void {
     this.#bytesInFlight -= bytes
     this.#credits.give(target, bytes)
   }

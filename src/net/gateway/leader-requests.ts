@@ -25,7 +25,7 @@ interface Router {
 const moved = undeliverable(0, 'moved')
 const topicUnknown: TopicUnknown = { kind: 'topic-unknown', correlation: 0 }
 
-export function forwardToLeader (router: Router, { place, question, waitMs, replyTo, correlation }: AskLeader): void {
+export function forwardToLeader (router: Router, { place, body, waitMs, replyTo, correlation }: AskLeader): void {
   const respond = (reply: Reply): void => router.tell(replyTo, { ...reply, correlation })
   const leader = findLeader(router.metadata, place)
   if (leader === undefined) respond(moved)
@@ -36,7 +36,7 @@ export function forwardToLeader (router: Router, { place, question, waitMs, repl
       respond(isCurrent && findLeader(router.metadata, place) === 'no-topic' ? topicUnknown : moved)
     })
   } else {
-    const { target, request } = addressTo(leader, router.links, question as ActorRequest, waitMs)
+    const { target, request } = addressTo(leader, router.links, body as ActorRequest, waitMs)
     router.call(target, request, waitMs, respond)
   }
 }

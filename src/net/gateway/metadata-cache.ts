@@ -14,13 +14,13 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../base/domain/ids.ts'
 import { isInternal } from '../../base/domain/internal-topics.ts'
 
-const nobody: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
+const emptyCluster: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 
 export class MetadataCache {
   readonly #byName = new Map<string, TopicImage>()
   readonly #byId = new Map<TopicId, TopicImage>()
   readonly #brokers = new Map<NodeId, BrokerImage>()
-  #cluster = nobody
+  #cluster = emptyCluster
   #live: readonly BrokerImage[] = []
   #firstLevel = 0
   /** Monotonic. What was committed before that is here, or nobody could say what that was. */

@@ -29,5 +29,5 @@ export function addressTo (
 ): { readonly target: ActorId, readonly request: ActorRequest } {
   return typeof leader === 'number'
     ? { target: leader, request }
-    : { target: links, request: { kind: 'ask-partition', ...leader, question: request, waitMs } }
+    : { target: links, request: { kind: 'ask-partition', ...leader, body: request, waitMs } }
 }

@@ -23,9 +23,9 @@ export interface Requester {
 
 const slotBits = 16
 const slotsMax = 1 << slotBits
-const lifeBits = 3
-const lifeMask = (1 << lifeBits) - 1
-const useShift = slotBits + lifeBits
+const incarnationBits = 3
+const incarnationMask = (1 << incarnationBits) - 1
+const useShift = slotBits + incarnationBits
 const useMask = (1 << 31 - useShift) - 1
 /** Free slots rest until there are more than so many: a correlation comes again after a quarter of a million requests at the earliest. */
 const restingSlots = 64
@@ -38,15 +38,15 @@ export class RequestsInFlight {
   /** Of the slot's present or last request, without the slot. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
-  readonly #life: number
+  readonly #incarnation: number
   readonly #settled: (target: ActorId, bytes: number) => void
 
   /**
-   * @param life     the gateway's incarnation; the next few differ from it
+   * @param incarnation     the gateway's incarnation; the next few differ from it
    * @param settled  called when a request is no longer in flight: its credit goes back
    */
-  constructor (life: number, settled: (target: ActorId, bytes: number) => void) {
-    this.#life = life & lifeMask
+  constructor (incarnation: number, settled: (target: ActorId, bytes: number) => void) {
+    this.#incarnation = incarnation & incarnationMask
     this.#settled = settled
   }
 
@@ -67,8 +67,8 @@ export class RequestsInFlight {
     this.#targets[slot] = target
     this.#bytes[slot] = bytes
     // Use 0 is left out, so that no correlation is 0.
-    const use = ((this.#uses[slot]! >>> lifeBits) + 1 & useMask) || 1
-    this.#uses[slot] = use << lifeBits | this.#life
+    const use = ((this.#uses[slot]! >>> incarnationBits) + 1 & useMask) || 1
+    this.#uses[slot] = use << incarnationBits | this.#incarnation
     return this.#uses[slot]! << slotBits | slot
   }
 

@@ -26,7 +26,7 @@ const headerBytesMax = 8 * 1024
 /** Of one client: room for the headers with what node does not count in them. */
 const receivedBytesMax = 2 * headerBytesMax
 /** A broker's health is told however much is unsent. */
-const shortAnswerBytes = 1024
+const shortResponseBytes = 1024
 
 export class HttpServer {
   #server: Promise<http.Server> | undefined
@@ -56,17 +56,17 @@ export class HttpServer {
     const { createServer } = await import('node:http')
     const server = createServer({ maxHeaderSize: headerBytesMax }, (request, response) => {
       // Requests that were sent without waiting for the first answer get none: it ends the connection, and each page costs memory.
-      if (streamOf(request.socket).begin()) this.#answer(request, response).catch(() => response.destroy())
+      if (streamOf(request.socket).begin()) this.#respond(request, response).catch(() => response.destroy())
     })
-    server.on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).refuse(error.code))
+    server.on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))
     return server
   }
 
-  async #answer (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+  async #respond (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const send = (status: number, contentType: string, text: string): void => {
       if (response.destroyed) return
       const bytes = Buffer.byteLength(text)
-      if (bytes > shortAnswerBytes && this.#unsentBytes > this.#limits.unsentBytesMax) {
+      if (bytes > shortResponseBytes && this.#unsentBytes > this.#limits.unsentBytesMax) {
         json(503, { error: 'too many answers wait for their clients' })
         return
       }
@@ -128,9 +128,9 @@ class ConnectionStream extends Duplex implements Receiver {
   }
 
   receive (chunk: Uint8Array): void {
-    const room = receivedBytesMax - this.#received
+    const freeBytes = receivedBytesMax - this.#received
     this.#received += chunk.length
-    if (room > 0) this.push(Buffer.from(chunk.subarray(0, room))) // a copy: the chunk is borrowed
+    if (freeBytes > 0) this.push(Buffer.from(chunk.subarray(0, freeBytes))) // a copy: the chunk is borrowed
   }
 
   /** @returns whether this is the connection's first request */
@@ -141,7 +141,7 @@ class ConnectionStream extends Duplex implements Receiver {
   }
 
   /** Ends the connection of a client that does not speak HTTP. What follows a request is not looked at: its answer is under way. */
-  refuse (errorCode: string | undefined): void {
+  reject (errorCode: string | undefined): void {
     if (this.#taken || !this.writable) return
     const status = errorCode === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request'
     this.end(`HTTP/1.1 ${status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`)

@@ -93,7 +93,7 @@ async function readRemote (
         partitions: same.map(({ index }) => ({ index, timestamp }))
       }))
       const images = new Map(Array.from(byTopic.keys(), ({ name, partitions }) => [name, partitions]))
-      for (const { name, partitions } of (await connection.ask(listOffsets, 6, { topics })).topics) {
+      for (const { name, partitions } of (await connection.request(listOffsets, 6, { topics })).topics) {
         for (const { index, errorCode, offset } of partitions) {
           if (errorCode === ErrorCode.NONE) offsets.set(images.get(name)![index]!, offset)
         }

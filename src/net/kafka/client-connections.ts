@@ -4,7 +4,7 @@ import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
-import { Complaints } from '../complaints.ts'
+import { RateLimitedLogger } from '../complaints.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
@@ -46,7 +46,7 @@ export class ClientConnections {
   readonly #writer = new Writer(undefined, 'cut')
   readonly #sessions = new Set<Session>()
   readonly #surplus: SurplusConnections
-  readonly #complaints: Complaints
+  readonly #warnings: RateLimitedLogger
   #next = 1
 
   /** @param host  serves the requests, and calls {@link closed} */
@@ -54,7 +54,7 @@ export class ClientConnections {
     this.#options = options
     this.#parts = parts
     this.#host = host
-    this.#complaints = new Complaints(parts.logger)
+    this.#warnings = new RateLimitedLogger(parts.logger)
     this.#pool = new FramePool(options.requestMemoryBytes)
     this.#surplus = new SurplusConnections({
       host,
@@ -77,11 +77,11 @@ export class ClientConnections {
 
   /** @param thread  see {@link Session.thread} */
   accept (handle: unknown, remote: string, now: number, thread: ThreadAddresses | undefined): void {
-    const refusal = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
-    const session = this.#open(refusal === undefined ? this.#host : this.#surplus, handle, remote)
+    const rejection = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
+    const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
-    if (refusal !== undefined) this.#surplus.add(session, refusal, now)
+    if (rejection !== undefined) this.#surplus.add(session, rejection, now)
   }
 
   /** Closes a connection that comes while the broker stops. */
@@ -112,14 +112,14 @@ export class ClientConnections {
     this.#sessions.delete(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(connection)
-    logClosed(this.#complaints, connection, now, 'connection closed')
+    logClosed(this.#warnings, connection, now, 'connection closed')
   }
 
   /** Reads nothing more from any of them, and lets nobody wait who need not. */
   pause (): void {
     for (const session of this.#sessions) {
       session.connection.pause()
-      session.hurry()
+      session.stopWaiting()
     }
   }
 

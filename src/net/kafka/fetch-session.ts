@@ -24,8 +24,8 @@ export interface FetchTarget {
   /** Of the last record that the client has, -1 where it does not say. */
   lastFetchedEpoch: number
   /** What the client was last told, -1 for nothing yet: an answer without news is left out. */
-  toldHighWatermark: number
-  toldLogStartOffset: number
+  sentHighWatermark: number
+  sentLogStartOffset: number
 }
 
 /** Each partition once, in the order of their first mention; what is said of one last counts. */
@@ -41,8 +41,8 @@ export function fetchTargets (topics: Request['topics']): Map<string, FetchTarge
         bytesMax: partitionMaxBytes,
         leaderEpoch: currentLeaderEpoch,
         lastFetchedEpoch,
-        toldHighWatermark: -1,
-        toldLogStartOffset: -1
+        sentHighWatermark: -1,
+        sentLogStartOffset: -1
       })
     }
   }

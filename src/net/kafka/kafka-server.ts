@@ -117,7 +117,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const frame = this.#frame.reset(bytes, start, end)
     const header = readRequestHeader(frame)
     const { api, codec, apiVersion, correlationId } = header
-    if (api === apis.apiVersions) return this.#answerVersions(session, header, frame)
+    if (api === apis.apiVersions) return this.#respondWithVersions(session, header, frame)
     const handler = api === undefined ? undefined : routes[api.name as keyof typeof routes] as Handler<any> | undefined
     if (api === undefined || handler === undefined) throw new ProtocolError(`API key ${header.apiKey} is not known`)
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
@@ -135,14 +135,14 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   /** A client's first question: in a version that nobody knows yet it is answered in version 0, so that the client can ask again. */
-  #answerVersions (session: Session, { apiVersion, correlationId, codec }: RequestHeader, frame: Reader): boolean {
+  #respondWithVersions (session: Session, { apiVersion, correlationId, codec }: RequestHeader, frame: Reader): boolean {
     const api: AnyApi = apis.apiVersions
     const known = api.serves(apiVersion)
     if (known) session.introduce(codec!.readRequest(frame).clientSoftwareName)
     const exchange = new Exchange(session, api, known ? apiVersion : 0, correlationId, this.gateway.now)
     session.begin(exchange)
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))
-    exchange.answer({
+    exchange.respond({
       errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
       apiKeys: offered,
       ...describeFeatures(this)

@@ -34,7 +34,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   #dirty = false
   #stalled = false
   #fetches = 0
-  #largeAnswer = false
+  #largeResponse = false
   fetchSession: FetchSession | undefined
   readonly redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
@@ -88,7 +88,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
   admits (): boolean {
-    if (this.#exchanges.count < exchangesMax && !this.#largeAnswer) return true
+    if (this.#exchanges.count < exchangesMax && !this.#largeResponse) return true
     this.#stalled = true
     return false
   }
@@ -106,12 +106,12 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** A fetch's answer has left, or never will. */
   fetchEnded (): void {
     this.#fetches--
-    this.#goOn()
+    this.#resume()
   }
 
   /** An answer is much larger than its request: no further one begins before it has left, or counts as unsent. */
-  holdForLargeAnswer (): void {
-    this.#largeAnswer = true
+  holdForLargeResponse (): void {
+    this.#largeResponse = true
   }
 
   get openExchanges (): number {
@@ -119,8 +119,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   }
 
   /** The broker stops: the request that others wait behind is to wait no longer. */
-  hurry (): void {
-    this.#exchanges.peek()?.work?.hurry?.()
+  stopWaiting (): void {
+    this.#exchanges.peek()?.work?.stopWaiting?.()
   }
 
   /** Takes a request that was admitted. It may have its answer already. */
@@ -150,10 +150,10 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     // From here on lenders are told, and requests that waited are handled: what they answer wants a flush of its own.
     this.#dirty = false
     // A large answer is the last one in line.
-    if (this.#exchanges.count === 0) this.#largeAnswer = false
+    if (this.#exchanges.count === 0) this.#largeResponse = false
     // Most often the kernel takes all of it within the call, and the same memory holds the next answers.
     if (connection.flush()) this.#writer.takeBack(written)
-    this.#goOn()
+    this.#resume()
   }
 
   /** Ends the connection behind the answers whose turn has come. `reason` is for the log. */
@@ -162,7 +162,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.connection.end(reason)
   }
 
-  #goOn (): void {
+  #resume (): void {
     if (!this.#stalled) return
     this.#stalled = false
     this.connection.resume()
@@ -174,7 +174,7 @@ export interface Work extends Lender {
   /** The client has left before there is an answer: what only waits can stop. */
   abandoned(): void
   /** The broker stops: what only waits answers now. */
-  hurry?(): void
+  stopWaiting?(): void
 }
 
 /** One request of a client and its response. Responses leave in the order of the requests, however they complete. */
@@ -203,7 +203,7 @@ export class Exchange {
   }
 
   /** Ends the exchange with an answer. */
-  answer (response: unknown): void {
+  respond (response: unknown): void {
     if (this.session.connection.closed) {
       this.work?.release()
       return

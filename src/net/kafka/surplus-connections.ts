@@ -21,8 +21,8 @@ export class SurplusConnections implements SessionHost {
   readonly #options: SurplusOptions
   readonly #silent = new Set<Session>()
   readonly #http = new Set<Session>()
-  #toldAt = -Infinity
-  #untold = 0
+  #loggedAt = -Infinity
+  #unlogged = 0
 
   constructor (options: SurplusOptions) {
     this.#options = options
@@ -36,11 +36,11 @@ export class SurplusConnections implements SessionHost {
   add (session: Session, reason: string, nowMs: number): void {
     const { countMax, logger, metrics: row } = this.#options
     row.add(metrics.connectionsRefused)
-    this.#untold++
-    if (nowMs - this.#toldAt >= quietMs) {
-      logger.warn({ remote: session.connection.remote, connections: this.#untold }, `connections refused: ${reason}`)
-      this.#toldAt = nowMs
-      this.#untold = 0
+    this.#unlogged++
+    if (nowMs - this.#loggedAt >= quietMs) {
+      logger.warn({ remote: session.connection.remote, connections: this.#unlogged }, `connections refused: ${reason}`)
+      this.#loggedAt = nowMs
+      this.#unlogged = 0
     }
     this.#silent.add(session)
     const [oldest] = this.#silent

@@ -4,35 +4,41 @@
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
-import type { ForeignKinds } from '../../replica/link-messages.ts'
+import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
-import { type ForeignAnswer, type ForeignMessage, isForeign, type Sender, waitMsMax } from './partition-frames.ts'
+import {
+  type RemoteReply,
+  type RemoteMessage,
+  isValidRemoteMessage,
+  type Sender,
+  waitMsMax
+} from './partition-frames.ts'
 
 /** Leaves as much room to the actors of this thread. */
-export const foreignQuestionsMax = 32_768
+export const remoteRequestsMax = 32_768
 /** Several for each connection that there may be. */
-export const livesMax = 4096
+export const incarnationsMax = 4096
 
-interface Asked extends Sender {
+interface Origin extends Sender {
   readonly from: MemberId
 }
 
-export interface ForeignQuestionsHost {
-  readonly kinds: ForeignKinds
+export interface RemoteRequestsHost {
+  readonly kinds: RemoteKinds
   /** Sends an `answer` frame. @returns false: it found no connection or no room, or is too large */
-  answer(to: MemberId, packed: Uint8Array): boolean
+  respond(to: MemberId, packed: Uint8Array): boolean
   /** A message that no partition may get from elsewhere. */
-  refused(from: MemberId, kind: string): void
+  rejected(from: MemberId, kind: string): void
 }
 
-export class ForeignQuestions {
-  readonly #host: ForeignQuestionsHost
+export class RemoteRequests {
+  readonly #host: RemoteRequestsHost
   /** By the correlation of what was asked here. */
-  readonly #open = new Map<number, Asked>()
+  readonly #open = new Map<number, Origin>()
   /** The highest number of each life; the one that has been silent the longest comes first. */
-  readonly #heard = new Map<number, number>()
+  readonly #highestSeen = new Map<number, number>()
 
-  constructor (host: ForeignQuestionsHost) {
+  constructor (host: RemoteRequestsHost) {
     this.#host = host
   }
 
@@ -40,46 +46,46 @@ export class ForeignQuestions {
   take (
     from: MemberId,
     actor: ActorId | undefined,
-    { life, number, thread, waitMs, message }: ForeignMessage,
+    { life, number, thread, waitMs, message }: RemoteMessage,
     out: Outbox
   ): void {
     if (!this.#isNew(life, number)) return
-    const asked = { from, life, number, thread }
+    const origin = { from, life, number, thread }
     const { kinds } = this.#host
-    const isAsked = waitMs !== undefined
-    if (!isForeign(message, kinds) || isAsked !== (kinds.get(message.kind)!.answer !== undefined)) {
-      this.#host.refused(from, message.kind)
-      if (isAsked) this.#answer(asked, notTaken)
-    } else if (!isAsked) {
+    const expectsReply = waitMs !== undefined
+    if (!isValidRemoteMessage(message, kinds) || expectsReply !== (kinds.get(message.kind)!.replyKind !== undefined)) {
+      this.#host.rejected(from, message.kind)
+      if (expectsReply) this.#respond(origin, notTaken)
+    } else if (!expectsReply) {
       if (actor !== undefined) out.tell(actor, message)
-    } else if (actor === undefined || this.#open.size >= foreignQuestionsMax) {
-      this.#answer(asked, notTaken)
+    } else if (actor === undefined || this.#open.size >= remoteRequestsMax) {
+      this.#respond(origin, notTaken)
     } else {
-      this.#open.set(out.ask<Request>(actor, message, Math.min(waitMs, waitMsMax)), asked)
+      this.#open.set(out.ask<Request>(actor, message, Math.min(waitMs, waitMsMax)), origin)
     }
   }
 
   /** @returns false: it is no answer to a question from elsewhere */
-  answered ({ correlation, ...reply }: Reply): boolean {
-    const asked = this.#open.get(correlation)
-    if (asked === undefined) return false
+  onReply ({ correlation, ...reply }: Reply): boolean {
+    const origin = this.#open.get(correlation)
+    if (origin === undefined) return false
     this.#open.delete(correlation)
-    this.#answer(asked, reply)
+    this.#respond(origin, reply)
     return true
   }
 
-  #answer ({ from, life, number, thread }: Asked, reply: Message): void {
-    const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies ForeignAnswer)
+  #respond ({ from, life, number, thread }: Origin, reply: Message): void {
+    const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies RemoteReply)
     // There may be room for a short one. If not, the question ends when its time is up.
-    if (!this.#host.answer(from, pack(reply)) && reply !== notTaken) this.#host.answer(from, pack(notTaken))
+    if (!this.#host.respond(from, pack(reply)) && reply !== notTaken) this.#host.respond(from, pack(notTaken))
   }
 
-  #isNew (life: number, number: number): boolean {
-    const highest = this.#heard.get(life)
+  #isNew (incarnation: number, number: number): boolean {
+    const highest = this.#highestSeen.get(incarnation)
     if (highest !== undefined && number <= highest) return false
-    this.#heard.delete(life)
-    if (this.#heard.size >= livesMax) this.#heard.delete(this.#heard.keys().next().value!)
-    this.#heard.set(life, number)
+    this.#highestSeen.delete(incarnation)
+    if (this.#highestSeen.size >= incarnationsMax) this.#highestSeen.delete(this.#highestSeen.keys().next().value!)
+    this.#highestSeen.set(incarnation, number)
     return true
   }
 }

@@ -9,7 +9,7 @@
  * to tell each other that they do not understand each other.
  */
 import type { MemberId } from '../../base/domain/ids.ts'
-import { peerRefusalReasons } from '../../base/metrics/metrics.ts'
+import { peerRejectionReasons } from '../../base/metrics/metrics.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
@@ -17,7 +17,7 @@ import { Writer } from '../../protocol/writer.ts'
 export const FrameKey = {
   hello: 20000,
   welcome: 20001,
-  refused: 20002,
+  rejected: 20002,
   raft: 20003,
   controller: 20004,
   beat: 20005,
@@ -25,8 +25,8 @@ export const FrameKey = {
   discovered: 20007,
   join: 20008,
   joined: 20009,
-  ask: 20010,
-  answer: 20011
+  request: 20010,
+  response: 20011
 } as const
 
 /** Of what opens a connection. What is behind the hello has those of `protocolRange` in base/versions.ts. */
@@ -40,13 +40,13 @@ export const prefixBytes = lengthBytes + headerBytes
 /** Largest frame, without its length, from somebody who has not been welcomed. */
 export const openingBytesMax = 64 * 1024
 /** Largest answer to somebody who is not a peer yet. */
-export const answerBytesMax = 4 * 1024 * 1024
+export const responseBytesMax = 4 * 1024 * 1024
 
 /** 'RMQP' */
 const magic = 0x524d5150
 
 /** Why a connection, or what was asked over it, is refused. The numbers are for ever. */
-export const Refusal = {
+export const RejectReason = {
   malformed: 1,
   version: 2,
   cluster: 3,
@@ -55,9 +55,9 @@ export const Refusal = {
   unavailable: 6,
   late: 7
 } as const
-export type Refusal = (typeof Refusal)[keyof typeof Refusal]
+export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
 /** By number. */
-export const refusalNames: readonly string[] = peerRefusalReasons
+export const rejectReasonNames: readonly string[] = peerRejectionReasons
 
 /** What a connection is for. */
 export const Purpose = { bulk: 1, beat: 2 } as const
@@ -83,7 +83,7 @@ export interface Welcome {
   readonly member: MemberId
 }
 
-export interface Refused {
+export interface Rejection {
   readonly code: number
   readonly reason: string
 }
@@ -121,7 +121,7 @@ export function readWelcome (reader: Reader): Welcome {
   return { version: reader.int16(), member: reader.int32() as MemberId }
 }
 
-export function readRefused (reader: Reader): Refused {
+export function readRejection (reader: Reader): Rejection {
   return { code: reader.int16(), reason: reader.string() }
 }
 
@@ -147,8 +147,8 @@ export function welcomeFrame (correlation: number, { version, member }: Welcome)
   })
 }
 
-export function refusedFrame (correlation: number, { code, reason }: Refused): Uint8Array {
-  return frame(FrameKey.refused, openingVersion, correlation, writer => {
+export function rejectionFrame (correlation: number, { code, reason }: Rejection): Uint8Array {
+  return frame(FrameKey.rejected, openingVersion, correlation, writer => {
     writer.int16(code)
     writer.string(reason)
   })

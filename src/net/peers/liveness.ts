@@ -77,10 +77,10 @@ export class Liveness {
 
   /** Every `beatMs`, as far as the thread can. */
   tick (now: number): void {
-    const stoodStill = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
+    const hasStalled = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
-      if (peer.heard || stoodStill) peer.heardAt = now
+      if (peer.heard || hasStalled) peer.heardAt = now
       peer.heard = false
       if (peer.up !== false && now - peer.heardAt > silentMsMax) this.#set(member, peer, false)
     }

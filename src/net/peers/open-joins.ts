@@ -2,7 +2,7 @@
 import type { BrokerRegistration, Join } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply, Undeliverable } from '../../runtime/actor.ts'
-import { Refusal } from './frames.ts'
+import { RejectReason } from './frames.ts'
 import type { Incoming } from './reception.ts'
 
 /** A leader must be found, and write. */
@@ -20,7 +20,9 @@ export class OpenJoins {
 
   /** Asks the controller. Each question is answered once, or refused. */
   ask (from: Incoming, correlation: number, body: object, controller: ActorId, out: Outbox): void {
-    if (this.#open.size >= joinsMax) return from.refuse(correlation, Refusal.full, `${joinsMax} others are joining`)
+    if (this.#open.size >= joinsMax) {
+      return from.reject(correlation, RejectReason.full, `${joinsMax} others are joining`)
+    }
     // The controller checks what a stranger says.
     this.#open.set(out.ask<Join>(controller, { kind: 'join', body: body as BrokerRegistration }, joinMs), {
       from,
@@ -29,14 +31,14 @@ export class OpenJoins {
   }
 
   /** The controller's answer, whatever it is, goes back as it is but for the correlation, which was ours. */
-  answer (reply: Reply): void {
+  respond (reply: Reply): void {
     const join = this.#open.get(reply.correlation)
     if (join === undefined) return
     this.#open.delete(reply.correlation)
     if (reply.kind === 'undeliverable') {
-      join.from.refuse(
+      join.from.reject(
         join.correlation,
-        Refusal.unavailable,
+        RejectReason.unavailable,
         `the controller does not answer (${(reply as Undeliverable).reason})`
       )
       return

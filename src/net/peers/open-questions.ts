@@ -6,8 +6,8 @@
  */
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/domain/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
-import { type Chance, uint53 } from '../../base/prng.ts'
-import type { AskPartition, ForeignKinds, PartitionAnswered, TellPartition } from '../../replica/link-messages.ts'
+import { type RandomSource, uint53 } from '../../base/prng.ts'
+import type { AskPartition, RemoteKinds, PartitionReply, TellPartition } from '../../replica/link-messages.ts'
 import {
   type Message,
   type Outbox,
@@ -16,17 +16,17 @@ import {
   undeliverable,
   type Undeliverable
 } from '../../runtime/actor.ts'
-import { type ForeignMessage, isForeign, waitMsMax } from './partition-frames.ts'
+import { type RemoteMessage, isValidRemoteMessage, waitMsMax } from './partition-frames.ts'
 
 /** Half of what an actor system can have open: each takes a second place there, for the one who asked the links. */
-export const openQuestionsMax = 32_768
+export const outgoingRequestsMax = 32_768
 /** Of all questions that are open: what other brokers may have to hold for this thread. */
 export const openBytesMax = 32 * 1024 * 1024
 
-export interface QuestionsHost {
+export interface OutgoingRequestsHost {
   readonly thread: ThreadIndex
-  readonly chance: Chance
-  readonly kinds: ForeignKinds
+  readonly random: RandomSource
+  readonly kinds: RemoteKinds
   /** Sends an `ask` frame. @returns false: it found no connection or no room, or is too large */
   send(to: MemberId, group: RaftGroupKey, packed: Uint8Array): boolean
 }
@@ -40,16 +40,16 @@ interface Open {
   readonly endMs: number
 }
 
-export class OpenQuestions {
-  readonly #host: QuestionsHost
+export class OutgoingRequests {
+  readonly #host: OutgoingRequestsHost
   readonly #open = new Map<number, Open>()
   #bytes = 0
   /** Another number for each life of the links; 0: nothing was asked yet. */
-  #life = 0
+  #incarnation = 0
   /** Of the last message: each has a higher one than all before. */
   #number = 0
 
-  constructor (host: QuestionsHost) {
+  constructor (host: OutgoingRequestsHost) {
     this.#host = host
   }
 
@@ -57,19 +57,19 @@ export class OpenQuestions {
     return this.#open.size
   }
 
-  ask ({ replyTo, correlation, to, group, question, waitMs: wanted }: AskPartition, out: Outbox, now: number): void {
+  ask ({ replyTo, correlation, to, group, body, waitMs: wanted }: AskPartition, out: Outbox, now: number): void {
     const waitMs = Math.min(wanted, waitMsMax)
-    const packed = this.#pack(question, waitMs)
-    const hasRoom = this.#open.size < openQuestionsMax && this.#bytes + packed.length <= openBytesMax
+    const packed = this.#pack(body, waitMs)
+    const hasCapacity = this.#open.size < outgoingRequestsMax && this.#bytes + packed.length <= openBytesMax
     // This reason says that nobody has got the question.
-    if (!hasRoom || !this.#host.send(to, group, packed)) {
+    if (!hasCapacity || !this.#host.send(to, group, packed)) {
       out.tell<Undeliverable>(replyTo, undeliverable(correlation, 'mailbox-full'))
     } else {
       this.#bytes += packed.length
       this.#open.set(this.#number, {
         replyTo,
         correlation,
-        kind: question.kind,
+        kind: body.kind,
         to,
         bytes: packed.length,
         endMs: now + waitMs
@@ -82,12 +82,12 @@ export class OpenQuestions {
   }
 
   /** An answer for an earlier life of the links, or to a question that has ended, is dropped. */
-  answered ({ life, number, reply }: PartitionAnswered, out: Outbox): void {
-    const open = life === this.#life ? this.#open.get(number) : undefined
+  onReply ({ incarnation, number, reply }: PartitionReply, out: Outbox): void {
+    const open = incarnation === this.#incarnation ? this.#open.get(number) : undefined
     if (open === undefined) return
     const { kinds } = this.#host
-    const isAnswer = reply.kind === kinds.get(open.kind)?.answer && isForeign(reply, kinds)
-    this.#end(number, open, isAnswer ? reply : { kind: 'undeliverable', reason: 'dead' }, out)
+    const isExpectedReply = reply.kind === kinds.get(open.kind)?.replyKind && isValidRemoteMessage(reply, kinds)
+    this.#end(number, open, isExpectedReply ? reply : { kind: 'undeliverable', reason: 'dead' }, out)
   }
 
   /** What was sent to this member may not have arrived, or its answer will not. */
@@ -106,17 +106,17 @@ export class OpenQuestions {
 
   #pack (message: Message, waitMs?: number): Uint8Array {
     // Among so many numbers no two lives meet.
-    while (this.#life === 0) this.#life = uint53(this.#host.chance)
+    while (this.#incarnation === 0) this.#incarnation = uint53(this.#host.random)
     this.#number++
     const plain: Message & Partial<Request> = { ...message, replyTo: undefined, correlation: undefined }
     return encode(
       {
-        life: this.#life,
+        life: this.#incarnation,
         number: this.#number,
         thread: this.#host.thread,
         waitMs,
         message: plain
-      } satisfies ForeignMessage
+      } satisfies RemoteMessage
     )
   }
 

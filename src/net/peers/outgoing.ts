@@ -23,10 +23,10 @@ import {
   helloFrame,
   Purpose,
   readHeader,
-  readRefused,
+  readRejection,
   readWelcome,
-  Refusal,
-  refusalNames,
+  RejectReason,
+  rejectReasonNames,
   type Hello
 } from './frames.ts'
 import { type Chunk, SendQueue, type SendLimits } from './send-queue.ts'
@@ -38,7 +38,7 @@ const retryBackOff = { firstMs: 50, msMax: 2000 }
 /** A connection that lived this long was a good one: the next attempt counts as the first. */
 const stableMs = 1000
 /** Hellos in a row without a welcome, one a second. Before the first of them everything had left: no more than a kernel holds is ahead of it. */
-const unansweredMax = 30
+const unacknowledgedHellosMax = 30
 
 export interface OutgoingHost {
   /** Monotonic milliseconds of this turn, or of the last one. */
@@ -51,14 +51,14 @@ export interface OutgoingHost {
   later(delayMs: number, due: () => void): TimerId
   cancel(timer: TimerId): void
   /** In [0, 1). */
-  chance(): number
+  nextRandom(): number
   sent(bytes: number): void
   dropped(frames: number): void
   opened(link: Outgoing): void
   /** Its connection ended, or could not be made. `absent`: nobody who could be this peer is there. Not told of what {@link Outgoing.renew} ends. */
   lost(link: Outgoing, reason: string, how: { readonly wasOpen: boolean, readonly absent: boolean }): void
   /** A frame from the other side of an open connection, from behind its header on. @throws ProtocolError  it is malformed */
-  answered(link: Outgoing, key: number, body: Reader): void
+  onResponse(link: Outgoing, key: number, body: Reader): void
 }
 
 export class Outgoing {
@@ -143,7 +143,7 @@ export class Outgoing {
     const wasOpen = attempt.isOpen
     if (wasOpen && this.#host.now - attempt.openedAt > stableMs) this.#failures = 0
     const retryMs = backOffMs(retryBackOff, ++this.#failures)
-    this.#retry = this.#host.later(retryMs * (0.5 + this.#host.chance() / 2), () => {
+    this.#retry = this.#host.later(retryMs * (0.5 + this.#host.nextRandom() / 2), () => {
       this.#retry = undefined
       this.connect()
     })
@@ -167,7 +167,7 @@ class Attempt implements FrameHandler {
   #absent = false
   #helloLeft = false
   /** Hellos since the last welcome; -Infinity: it has never welcomed twice, as older programs do not. */
-  #unanswered = -Infinity
+  #unacknowledgedHellos = -Infinity
 
   constructor (link: Outgoing, host: OutgoingHost, chunkBytes: number) {
     this.#link = link
@@ -195,15 +195,17 @@ class Attempt implements FrameHandler {
     this.flush()
     if (this.#queue.unsentFrames > 0) {
       // The connection itself notices when nothing of it is taken. Until all is, an answer may be as late as a large frame is long.
-      this.#unanswered = Math.min(this.#unanswered, 0)
+      this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
       return
     }
-    if (this.#unanswered === unansweredMax) return this.#connection.destroy(`${unansweredMax} hellos were not answered`)
+    if (this.#unacknowledgedHellos === unacknowledgedHellosMax) {
+      return this.#connection.destroy(`${unacknowledgedHellosMax} hellos were not answered`)
+    }
     const hello = helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))
     const chunk = this.add(hello.length)
     if (chunk === undefined) return
     chunk.bytes.set(hello, chunk.filled - hello.length)
-    this.#unanswered++
+    this.#unacknowledgedHellos++
     this.flush()
   }
 
@@ -225,12 +227,12 @@ class Attempt implements FrameHandler {
       const reader = this.#reader.reset(bytes, start, end)
       const { key, version } = readHeader(reader)
       if (!this.isOpen) {
-        this.#greeted(key, reader)
+        this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
-        this.#unanswered = 0
+        this.#unacknowledgedHellos = 0
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)
-        this.#host.answered(this.#link, key, reader)
+        this.#host.onResponse(this.#link, key, reader)
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
@@ -238,11 +240,11 @@ class Attempt implements FrameHandler {
     }
   }
 
-  #greeted (key: number, reader: Reader): void {
-    if (key === FrameKey.refused) {
-      const { code, reason } = readRefused(reader)
-      this.#absent = code === Refusal.cluster || code === Refusal.member || code === Refusal.unavailable
-      this.#connection.destroy(`refused (${refusalNames[code] ?? code}): ${reason}`)
+  #onHelloResponse (key: number, reader: Reader): void {
+    if (key === FrameKey.rejected) {
+      const { code, reason } = readRejection(reader)
+      this.#absent = code === RejectReason.cluster || code === RejectReason.member || code === RejectReason.unavailable
+      this.#connection.destroy(`refused (${rejectReasonNames[code] ?? code}): ${reason}`)
       return
     }
     if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} where a welcome was due`)

@@ -2,10 +2,10 @@
  * The MessagePack in frames between partitions' askers on one broker and partitions on another. Whoever asks is known by the life of its
  * links, the thread that they run on, and the number that they gave the question.
  */
-import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { integerOf, isAmount, objectOf, type Guard } from '../../base/encoding/guards.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
-import type { ForeignKinds } from '../../replica/link-messages.ts'
+import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Message } from '../../runtime/actor.ts'
 
 /** The longest that a question may wait for its answer. */
@@ -18,43 +18,43 @@ export interface Sender {
 }
 
 /** In an `ask` frame, behind the group. */
-export interface ForeignMessage extends Sender {
+export interface RemoteMessage extends Sender {
   /** Undefined: it is not answered. */
   readonly waitMs: number | undefined
   readonly message: Message
 }
 
 /** In an `answer` frame; the sender is that of the question. */
-export interface ForeignAnswer extends Sender {
+export interface RemoteReply extends Sender {
   readonly reply: Message
 }
 
 const isMessage: Guard<Message> = (value): value is Message =>
   typeof (value as Message | null | undefined)?.kind === 'string'
 const sender = { life: integerOf(1), number: integerOf(1), thread: integerOf(0, 2 ** 15 - 1) }
-const isForeignMessage = objectOf<ForeignMessage>({
+const isRemoteMessage = objectOf<RemoteMessage>({
   ...sender,
   waitMs: (value): value is number | undefined => value === undefined || isAmount(value),
   message: isMessage
 })
-const isForeignAnswer = objectOf<ForeignAnswer>({ ...sender, reply: isMessage })
+const isRemoteReply = objectOf<RemoteReply>({ ...sender, reply: isMessage })
 
 /** @throws ProtocolError  it is malformed; what the message says is not looked at */
-export function readForeignMessage (packed: Uint8Array): ForeignMessage {
-  const body = decodeForeign(packed)
-  if (!isForeignMessage(body)) throw new ProtocolError('no message for a partition')
+export function readRemoteMessage (packed: Uint8Array): RemoteMessage {
+  const body = decodeUntrusted(packed)
+  if (!isRemoteMessage(body)) throw new ProtocolError('no message for a partition')
   return body
 }
 
-/** @throws ProtocolError  as {@link readForeignMessage} */
-export function readForeignAnswer (packed: Uint8Array): ForeignAnswer {
-  const body = decodeForeign(packed)
-  if (!isForeignAnswer(body)) throw new ProtocolError('no answer of a partition')
+/** @throws ProtocolError  as {@link readRemoteMessage} */
+export function readRemoteReply (packed: Uint8Array): RemoteReply {
+  const body = decodeUntrusted(packed)
+  if (!isRemoteReply(body)) throw new ProtocolError('no answer of a partition')
   return body
 }
 
 /** Whether an actor may get this message of another broker. */
-export function isForeign (message: Message, kinds: ForeignKinds): boolean {
+export function isValidRemoteMessage (message: Message, kinds: RemoteKinds): boolean {
   // With these it would be answered, or be an answer, where nobody expects that.
-  return !('replyTo' in message) && !('correlation' in message) && kinds.get(message.kind)?.isWhole(message) === true
+  return !('replyTo' in message) && !('correlation' in message) && kinds.get(message.kind)?.isValid(message) === true
 }

@@ -4,21 +4,21 @@
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
-import { Complaints } from '../complaints.ts'
+import { RateLimitedLogger } from '../complaints.ts'
 import {
-  answerBytesMax,
+  responseBytesMax,
   FrameKey,
   headerBytes,
   openingBytesMax,
   packedFrame,
   readHeader,
-  readRefused,
-  Refusal,
-  refusalNames
+  readRejection,
+  RejectReason,
+  rejectReasonNames
 } from './frames.ts'
 import { Reception } from './reception.ts'
 import type { CloseReason, FrameConnection, FrameHandler, Transport } from './transport.ts'
@@ -54,13 +54,13 @@ export class PeerCalls {
   }
 
   /** Listens for `discover` alone: everything else is refused as not available yet. @throws the system's error when it cannot listen */
-  async answer (
+  async listen (
     at: HostPort,
     discovered: () => object,
     sought: (clusterId: string) => void = () => {}
   ): Promise<{ readonly port: number, close: () => Promise<void> }> {
     const { transport, scheduler, logger } = this.#options
-    const complaints = new Complaints(logger)
+    const warnings = new RateLimitedLogger(logger)
     const reception = new Reception(
       {
         identity: undefined,
@@ -69,13 +69,13 @@ export class PeerCalls {
         },
         discovered,
         join: (from, correlation) =>
-          from.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet'),
+          from.reject(correlation, RejectReason.unavailable, 'this broker belongs to no cluster yet'),
         welcomed: () => {},
         sought,
         received: () => {},
         counted: () => {},
         traffic: () => {},
-        complain: (kind, fields, text) => complaints.say(String(kind), scheduler.clock.monotonicMs(), fields, text)
+        warn: (kind, fields, text) => warnings.warn(String(kind), scheduler.clock.monotonicMs(), fields, text)
       },
       { connectionsMax, frameBytesMax: openingBytesMax }
     )
@@ -94,12 +94,12 @@ export class PeerCalls {
     }
   }
 
-  async #call (to: HostPort, question: Uint8Array, answerKey: number, timeoutMs: number): Promise<unknown> {
+  async #call (to: HostPort, request: Uint8Array, responseKey: number, timeoutMs: number): Promise<unknown> {
     const { transport, scheduler } = this.#options
     return await new Promise((resolve, reject) => {
       const call: Call = new Call(
-        question,
-        answerKey,
+        request,
+        responseKey,
         resolve,
         reason => reject(new Error(`${formatAddress(to)}: ${reason}`))
       )
@@ -113,22 +113,22 @@ export class PeerCalls {
 
 /** One question, its connection, and what became of it. */
 class Call implements FrameHandler {
-  readonly #question: Uint8Array
-  readonly #answerKey: number
-  readonly #resolve: (answer: unknown) => void
+  readonly #request: Uint8Array
+  readonly #responseKey: number
+  readonly #resolve: (response: unknown) => void
   readonly #reject: (reason: string) => void
   #connection!: FrameConnection
   #cancel!: () => void
   #settled = false
 
   constructor (
-    question: Uint8Array,
-    answerKey: number,
-    resolve: (answer: unknown) => void,
+    request: Uint8Array,
+    responseKey: number,
+    resolve: (response: unknown) => void,
     reject: (reason: string) => void
   ) {
-    this.#question = question
-    this.#answerKey = answerKey
+    this.#request = request
+    this.#responseKey = responseKey
     this.#resolve = resolve
     this.#reject = reject
   }
@@ -138,12 +138,12 @@ class Call implements FrameHandler {
     later: (expired: (reason: string) => void) => () => void
   ): void {
     this.#connection = connect(this)
-    this.#connection.frameBytesMax = answerBytesMax
+    this.#connection.frameBytesMax = responseBytesMax
     this.#cancel = later(reason => this.#fail(reason))
   }
 
   opened (): void {
-    if (!this.#settled) this.#connection.write([this.#question])
+    if (!this.#settled) this.#connection.write([this.#request])
   }
 
   taken (): void {}
@@ -153,12 +153,12 @@ class Call implements FrameHandler {
     try {
       const reader = new Reader(bytes, start, end)
       const { key } = readHeader(reader)
-      if (key === FrameKey.refused) {
-        const { code, reason } = readRefused(reader)
-        this.#fail(`refused (${refusalNames[code] ?? code}): ${reason}`)
+      if (key === FrameKey.rejected) {
+        const { code, reason } = readRejection(reader)
+        this.#fail(`refused (${rejectReasonNames[code] ?? code}): ${reason}`)
         return
       }
-      const body = key === this.#answerKey ? decodeForeign(bytes.subarray(start + headerBytes, end)) : undefined
+      const body = key === this.#responseKey ? decodeUntrusted(bytes.subarray(start + headerBytes, end)) : undefined
       if (body === undefined) throw new ProtocolError(`key ${key}, ${end - start - headerBytes} bytes`)
       this.#settle()
       this.#resolve(body)

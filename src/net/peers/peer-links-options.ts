@@ -3,8 +3,8 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/domain/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
-import type { Chance } from '../../base/prng.ts'
-import type { ForeignKinds } from '../../replica/link-messages.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Identity } from './reception.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
@@ -48,7 +48,7 @@ export interface PeerLinksOptions {
   readonly discovered: () => object
   /** Looks at what a broker that wants to join says of itself, before the controller does. @throws Error  it is not understood */
   readonly readJoin?: (body: object) => object
-  readonly foreignKinds: ForeignKinds
+  readonly remoteKinds: RemoteKinds
   readonly limits: PeerLimits
 }
 
@@ -62,7 +62,7 @@ export interface PeerLinksParts {
   readonly self: ActorId
   readonly runtime: PeerRuntime
   readonly transport: Transport
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly metrics: MetricRow
   readonly logger: Logger
 }

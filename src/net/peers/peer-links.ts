@@ -18,7 +18,7 @@ import type {
   ControllerIn,
   ControllerOut,
   MemberStatus,
-  PartitionAnswered,
+  PartitionReply,
   PeersChanged,
   PeersMessage,
   PeerStatus,
@@ -30,19 +30,19 @@ import type {
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../base/domain/ids.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { decodeForeign, encode } from '../../base/encoding/msgpack.ts'
+import { decodeUntrusted, encode } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../raft/wire.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
-import { Complaints } from '../complaints.ts'
-import { ForeignQuestions } from './foreign-questions.ts'
-import { FrameKey, lengthBytes, prefixBytes, Refusal, refusalNames, writePrefix } from './frames.ts'
+import { RateLimitedLogger } from '../complaints.ts'
+import { RemoteRequests } from './foreign-questions.ts'
+import { FrameKey, lengthBytes, prefixBytes, RejectReason, rejectReasonNames, writePrefix } from './frames.ts'
 import { RaftGroups } from './raft-groups.ts'
 import { livenessPace } from './liveness.ts'
 import { OpenJoins } from './open-joins.ts'
-import { OpenQuestions } from './open-questions.ts'
+import { OutgoingRequests } from './open-questions.ts'
 import type { Outgoing } from './outgoing.ts'
-import { readForeignAnswer, readForeignMessage } from './partition-frames.ts'
+import { readRemoteReply, readRemoteMessage } from './partition-frames.ts'
 import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import { Drop, type LinkTimer, Peers } from './peers.ts'
 import { type Identity, type Incoming, Reception, type ReceptionHost } from './reception.ts'
@@ -73,12 +73,12 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   readonly #parts: PeerLinksParts
   readonly #metrics: MetricRow
   readonly #reception: Reception
-  readonly #complaints: Complaints
+  readonly #warnings: RateLimitedLogger
   readonly #groups = new RaftGroups()
   readonly #peers: Peers
   readonly #joins = new OpenJoins()
-  readonly #questions: OpenQuestions
-  readonly #foreign: ForeignQuestions
+  readonly #outgoingRequests: OutgoingRequests
+  readonly #remoteRequests: RemoteRequests
   #dirty: Outgoing[] = []
   #subscribed = false
   #out: Outbox | undefined
@@ -93,27 +93,27 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.identity = options.identity
     this.#frameBytesMax = options.limits.frameBytesMax
     this.#reception = new Reception(this, options.limits)
-    this.#complaints = new Complaints(parts.logger)
+    this.#warnings = new RateLimitedLogger(parts.logger)
     this.#peers = new Peers(
       options,
       parts,
-      this.#complaints,
+      this.#warnings,
       status => this.#tellStatus(status),
-      member => this.#questions.lost(member, this.#out!)
+      member => this.#outgoingRequests.lost(member, this.#out!)
     )
-    const kinds = options.foreignKinds
-    this.#questions = new OpenQuestions({
+    const kinds = options.remoteKinds
+    this.#outgoingRequests = new OutgoingRequests({
       thread: options.thread,
-      chance: parts.chance,
+      random: parts.random,
       kinds,
-      send: (to, group, packed) => this.#sendPacked(to, FrameKey.ask, packed, group)
+      send: (to, group, packed) => this.#sendPacked(to, FrameKey.request, packed, group)
     })
-    this.#foreign = new ForeignQuestions({
+    this.#remoteRequests = new RemoteRequests({
       kinds,
-      answer: (to, packed) => this.#sendPacked(to, FrameKey.answer, packed),
-      refused: (from, kind) =>
-        this.complain(
-          Refusal.malformed,
+      respond: (to, packed) => this.#sendPacked(to, FrameKey.response, packed),
+      rejected: (from, kind) =>
+        this.warn(
+          RejectReason.malformed,
           { member: from },
           `refused a message for a partition: ${kind.slice(0, 64)} may not come from another broker, or is malformed`
         )
@@ -139,7 +139,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#peers.start(out)
     out.timer(sweepMs, sweep)
     this.#subscribe(out)
-    if (this.#peers.judges) out.tick(livenessPace.beatMs, beatDue)
+    if (this.#peers.tracksLiveness) out.tick(livenessPace.beatMs, beatDue)
   }
 
   receive (message: PeersMessage | Message, out: Outbox, now: number): void {
@@ -154,13 +154,13 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         this.#sendPacked((message as ControllerOut).to, FrameKey.controller, encode((message as ControllerOut).body))
         break
       case 'ask-partition':
-        this.#questions.ask(message as AskPartition, out, now)
+        this.#outgoingRequests.ask(message as AskPartition, out, now)
         break
       case 'tell-partition':
-        this.#questions.tell(message as TellPartition)
+        this.#outgoingRequests.tell(message as TellPartition)
         break
-      case 'partition-answered':
-        this.#questions.answered(message as PartitionAnswered, out)
+      case 'partition-reply':
+        this.#outgoingRequests.onReply(message as PartitionReply, out)
         break
       case 'raft-groups-changed':
         this.#changeRaftGroups(message as RaftGroupsChanged, out)
@@ -185,7 +185,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         ;(message as LinkTimer).due()
         break
       default:
-        if (!this.#foreign.answered(message as Reply)) this.#joins.answer(message as Reply)
+        if (!this.#remoteRequests.onReply(message as Reply)) this.#joins.respond(message as Reply)
     }
   }
 
@@ -233,7 +233,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       this.#drop(Drop['no-peer'])
     } else if (bytes - lengthBytes > this.#frameBytesMax) {
       this.#drop(Drop['too-large'])
-      this.#complaints.say(
+      this.#warnings.warn(
         'too large',
         this.now,
         { member, bytes },
@@ -320,7 +320,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   #sweep (out: Outbox, now: number): void {
     out.timer(sweepMs, sweep)
-    this.#questions.expire(now, out)
+    this.#outgoingRequests.expire(now, out)
     this.#reception.sweep()
     this.#peers.check()
   }
@@ -336,8 +336,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   received (from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void {
     if (key === FrameKey.raft) this.#receiveRaft(from, bytes, start, end)
     else if (key === FrameKey.controller) this.#receiveController(from, bytes.subarray(start, end))
-    else if (key === FrameKey.ask) this.#receiveAsk(from, bytes, start, end)
-    else if (key === FrameKey.answer) this.#receiveAnswer(bytes.subarray(start, end))
+    else if (key === FrameKey.request) this.#receiveRequest(from, bytes, start, end)
+    else if (key === FrameKey.response) this.#receiveResponse(bytes.subarray(start, end))
     else throw new ProtocolError(`key ${key} from a peer`)
   }
 
@@ -354,25 +354,25 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   }
 
   #receiveController (from: MemberId, packed: Uint8Array): void {
-    const body = decodeForeign(packed) as Message | null | undefined
+    const body = decodeUntrusted(packed) as Message | null | undefined
     if (typeof body?.kind !== 'string') throw new ProtocolError('no message for a controller')
     this.#parts.runtime.tell<ControllerIn>(this.#options.controller, { kind: 'controller-in', from, body })
   }
 
-  #receiveAsk (from: MemberId, bytes: Uint8Array, start: number, end: number): void {
+  #receiveRequest (from: MemberId, bytes: Uint8Array, start: number, end: number): void {
     if (end - start < groupKeyBytes) throw new ProtocolError('a message for a partition without its group')
-    const message = readForeignMessage(bytes.subarray(start + groupKeyBytes, end))
+    const message = readRemoteMessage(bytes.subarray(start + groupKeyBytes, end))
     const actor = this.#groups.actorAt(bytes, start)
     if (actor === undefined) this.#drop(Drop['no-group'])
-    this.#foreign.take(from, actor, message, this.#out!)
+    this.#remoteRequests.take(from, actor, message, this.#out!)
   }
 
   /** The connection that it came over leads to any thread. */
-  #receiveAnswer (packed: Uint8Array): void {
-    const { life, number, thread, reply } = readForeignAnswer(packed)
+  #receiveResponse (packed: Uint8Array): void {
+    const { life, number, thread, reply } = readRemoteReply(packed)
     const links = this.#options.links[thread]
     if (links !== undefined) {
-      this.#parts.runtime.tell<PartitionAnswered>(links, { kind: 'partition-answered', life, number, reply })
+      this.#parts.runtime.tell<PartitionReply>(links, { kind: 'partition-reply', incarnation: life, number, reply })
     }
   }
 
@@ -389,7 +389,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     try {
       request = this.#options.readJoin?.(body) ?? body
     } catch (error) {
-      return from.refuse(correlation, Refusal.malformed, (error as Error).message)
+      return from.reject(correlation, RejectReason.malformed, (error as Error).message)
     }
     this.#joins.ask(from, correlation, request, this.#options.controller, this.#out!)
   }
@@ -403,8 +403,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#metrics.add(metrics.peerBytesOut, sent)
   }
 
-  complain (kind: number, fields: Readonly<Record<string, unknown>>, text: string): void {
+  warn (kind: number, fields: Readonly<Record<string, unknown>>, text: string): void {
     if (kind > 0) this.#metrics.add(metrics.peerRefusals, 1, kind)
-    this.#complaints.say(refusalNames[kind]!, this.now, fields, text)
+    this.#warnings.warn(rejectReasonNames[kind]!, this.now, fields, text)
   }
 }

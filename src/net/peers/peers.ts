@@ -12,7 +12,7 @@ import { ProtocolError } from '../../protocol/protocol-error.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import { FramePool } from '../frame-pool.ts'
-import type { Complaints } from '../complaints.ts'
+import type { RateLimitedLogger } from '../complaints.ts'
 import { beatBytes, FrameKey, type Hello, Purpose, writeBeat } from './frames.ts'
 import { Liveness, silentMsMax } from './liveness.ts'
 import { Outgoing, type OutgoingHost } from './outgoing.ts'
@@ -21,7 +21,7 @@ import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
 /** A connection that brings no answers for so long may lead to a thread that stands still: another one is made, before the peer is given up. */
-const beatHurryMs = 250
+const beatReconnectMs = 250
 /** Once that did not help: not more often than this. */
 const beatRenewMs = 2000
 const bulkChunkBytes = 64 * 1024
@@ -59,7 +59,7 @@ export class Peers implements OutgoingHost {
   readonly #options: PeerLinksOptions
   readonly #parts: PeerLinksParts
   readonly #metrics: MetricRow
-  readonly #complaints: Complaints
+  readonly #warnings: RateLimitedLogger
   readonly #lost: (member: MemberId) => void
   readonly #peers = new Map<MemberId, Peer>()
   /** On the thread that judges. */
@@ -73,14 +73,14 @@ export class Peers implements OutgoingHost {
   constructor (
     options: PeerLinksOptions,
     parts: PeerLinksParts,
-    complaints: Complaints,
+    warnings: RateLimitedLogger,
     changed: (status: PeerStatus) => void,
     lost: (member: MemberId) => void
   ) {
     this.#options = options
     this.#parts = parts
     this.#metrics = parts.metrics
-    this.#complaints = complaints
+    this.#warnings = warnings
     this.#lost = lost
     this.pool = new FramePool(options.limits.sendMemoryBytes, options.limits.idleMemoryBytes)
     this.sendLimits = options.limits.send
@@ -95,7 +95,7 @@ export class Peers implements OutgoingHost {
   }
 
   /** Whether this is the thread that sends beats and judges by them. */
-  get judges (): boolean {
+  get tracksLiveness (): boolean {
     return this.#liveness !== undefined
   }
 
@@ -177,7 +177,7 @@ export class Peers implements OutgoingHost {
     for (const [member, peer] of this.#peers) {
       const link = peer.beat!
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
-      if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatHurryMs)) {
+      if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatReconnectMs)) {
         link.renew('no answer to beats')
       }
       if (!link.isOpen) continue
@@ -247,8 +247,8 @@ export class Peers implements OutgoingHost {
     this.#out!.cancel(timer)
   }
 
-  chance (): number {
-    return this.#parts.chance.next()
+  nextRandom (): number {
+    return this.#parts.random.next()
   }
 
   sent (bytes: number): void {
@@ -269,14 +269,14 @@ export class Peers implements OutgoingHost {
     this.#count()
     if (purpose === Purpose.beat && absent) this.#liveness?.gone(member)
     if (purpose === Purpose.bulk && wasOpen) this.#lost(member)
-    this.#complaints.say(`link ${member} ${purpose}`, this.now, {
+    this.#warnings.warn(`link ${member} ${purpose}`, this.now, {
       member,
       peer: formatAddress({ host, port }),
       purpose: purposeNames[purpose]
     }, `${wasOpen ? 'link to a peer ended' : 'a peer cannot be reached'}: ${reason}`)
   }
 
-  answered ({ peer, purpose }: Outgoing, key: number, body: Reader): void {
+  onResponse ({ peer, purpose }: Outgoing, key: number, body: Reader): void {
     if (purpose !== Purpose.beat || key !== FrameKey.beat) throw new ProtocolError(`an answer of key ${key}`)
     const incarnation = body.int64()
     body.expectEnd()

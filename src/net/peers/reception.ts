@@ -11,12 +11,12 @@
  * closed. A refusal is counted, logged now and then, and answered where what came was a frame at all.
  */
 import type { MemberId } from '../../base/domain/ids.ts'
-import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import {
-  answerBytesMax,
+  responseBytesMax,
   beatFrame,
   FrameKey,
   headerBytes,
@@ -24,21 +24,21 @@ import {
   Purpose,
   readHeader,
   readHello,
-  Refusal,
-  refusalNames,
-  refusedFrame,
+  RejectReason,
+  rejectReasonNames,
+  rejectionFrame,
   welcomeFrame,
   type Hello
 } from './frames.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
 /** From the accept to the first frame, and from a question to its answer and the asker's leaving. */
-const greetingMsMax = 5000
+const helloMsMax = 5000
 /** The answer to a join takes a leader and a commit. */
-const askingMsMax = 60_000
+const joinMsMax = 60_000
 /** What a peer may leave unread of short answers. */
 const unsentBytesMax = 64 * 1024
-const questionsMax = 16
+const requestsMax = 16
 
 export interface ReceptionLimits {
   readonly connectionsMax: number
@@ -63,7 +63,7 @@ export interface ReceptionHost {
   readonly now: number
   /** The answer to `discover`. */
   discovered(): object
-  /** Asks the controller; its answer goes to {@link Incoming.joined}, or the want of one to {@link Incoming.refuse}. */
+  /** Asks the controller; its answer goes to {@link Incoming.joined}, or the want of one to {@link Incoming.reject}. */
   join(from: Incoming, correlation: number, body: object): void
   welcomed(from: Incoming): void
   /** A member of that cluster looks here for another one, and this broker belongs to none. */
@@ -72,8 +72,8 @@ export interface ReceptionHost {
   received(from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void
   counted(connections: number): void
   traffic(received: number, sent: number): void
-  /** @param kind  of {@link refusalNames} */
-  complain(kind: number, fields: Readonly<Record<string, unknown>>, text: string): void
+  /** @param kind  of {@link rejectReasonNames} */
+  warn(kind: number, fields: Readonly<Record<string, unknown>>, text: string): void
 }
 
 export class Reception {
@@ -99,7 +99,7 @@ export class Reception {
     if (this.#closing) connection.destroy(stopReason)
     else if (this.#connections.size > 2 * this.limits.connectionsMax) incoming.drop('too many to tell each of them')
     else if (this.#connections.size > this.limits.connectionsMax) {
-      incoming.close(Refusal.full, `${this.limits.connectionsMax} connections of other brokers are open`)
+      incoming.close(RejectReason.full, `${this.limits.connectionsMax} connections of other brokers are open`)
     }
     return incoming
   }
@@ -128,7 +128,7 @@ export class Reception {
   }
 }
 
-const noAnswer: Uint8Array = new Uint8Array(0)
+const noResponse: Uint8Array = new Uint8Array(0)
 const stopReason = 'the broker stops'
 
 /** One connection that somebody has made to this thread. */
@@ -140,11 +140,11 @@ export class Incoming implements FrameHandler {
   #version = 0
   /** When the sweep saw it first, or it asked last. */
   #since: number | undefined
-  #waitMsMax = greetingMsMax
-  #questions = 0
+  #waitMsMax = helloMsMax
+  #requestCount = 0
   /** To a beat with this correlation id, the same each time: nobody changes it, so the socket may keep it. */
-  #answer = noAnswer
-  #answered: number | undefined
+  #beatResponse = noResponse
+  #beatCorrelation: number | undefined
   /** Or about to be: nothing more is read or written. */
   #closed = false
 
@@ -167,7 +167,7 @@ export class Incoming implements FrameHandler {
   closed ({ text, malformed }: CloseReason): void {
     this.#closed = true
     this.#reception.leave(this)
-    if (malformed) this.#complain(Refusal.malformed, text)
+    if (malformed) this.#warn(RejectReason.malformed, text)
   }
 
   frame (bytes: Uint8Array, start: number, end: number): void {
@@ -179,7 +179,7 @@ export class Incoming implements FrameHandler {
       else this.#receive(this.#hello, bytes, start, end)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      this.close(Refusal.malformed, error.message)
+      this.close(RejectReason.malformed, error.message)
     }
   }
 
@@ -198,11 +198,11 @@ export class Incoming implements FrameHandler {
     if (key !== FrameKey.beat) throw new ProtocolError(`key ${key} among beats`)
     reader.int64()
     reader.expectEnd()
-    if (correlation !== this.#answered) {
-      this.#answered = correlation
-      this.#answer = beatFrame(version, correlation, host.identity!.incarnation)
+    if (correlation !== this.#beatCorrelation) {
+      this.#beatCorrelation = correlation
+      this.#beatResponse = beatFrame(version, correlation, host.identity!.incarnation)
     }
-    this.#send(this.#answer)
+    this.#send(this.#beatResponse)
   }
 
   // ---- what opens a connection
@@ -212,12 +212,12 @@ export class Incoming implements FrameHandler {
     const reader = this.#reception.reader.reset(bytes, start, end)
     const { key, version, correlation } = readHeader(reader)
     if (version !== 0 && (key === FrameKey.hello || key === FrameKey.discover || key === FrameKey.join)) {
-      this.close(Refusal.version, `version ${version} of what opens a connection`, correlation)
+      this.close(RejectReason.version, `version ${version} of what opens a connection`, correlation)
       return
     }
     switch (key) {
       case FrameKey.hello:
-        this.#greet(readHello(reader), correlation)
+        this.#onHello(readHello(reader), correlation)
         break
       case FrameKey.discover:
         this.#ask()
@@ -225,10 +225,10 @@ export class Incoming implements FrameHandler {
         break
       case FrameKey.join: {
         this.#ask()
-        const body = decodeForeign(bytes.subarray(start + headerBytes, end))
+        const body = decodeUntrusted(bytes.subarray(start + headerBytes, end))
         if (typeof body !== 'object' || body === null) throw new ProtocolError('a join that says nothing')
         if (host.identity === undefined) {
-          this.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet')
+          this.reject(correlation, RejectReason.unavailable, 'this broker belongs to no cluster yet')
         } else host.join(this, correlation, body)
         break
       }
@@ -238,45 +238,49 @@ export class Incoming implements FrameHandler {
   }
 
   #ask (): void {
-    if (++this.#questions > questionsMax) {
-      throw new ProtocolError(`more than ${questionsMax} questions over one connection`)
+    if (++this.#requestCount > requestsMax) {
+      throw new ProtocolError(`more than ${requestsMax} questions over one connection`)
     }
     this.#since = undefined
-    this.#waitMsMax = askingMsMax
+    this.#waitMsMax = joinMsMax
   }
 
-  #greet (hello: Hello | undefined, correlation: number): void {
+  #onHello (hello: Hello | undefined, correlation: number): void {
     const { identity } = this.#reception.host
-    if (hello === undefined) return this.close(Refusal.malformed, 'no hello of this protocol', correlation)
-    if (this.#questions > 0) return this.close(Refusal.malformed, 'a hello behind a question', correlation)
+    if (hello === undefined) return this.close(RejectReason.malformed, 'no hello of this protocol', correlation)
+    if (this.#requestCount > 0) return this.close(RejectReason.malformed, 'a hello behind a question', correlation)
     if (identity === undefined) {
       this.#reception.host.sought?.(hello.clusterId)
-      return this.close(Refusal.unavailable, 'this broker belongs to no cluster yet', correlation)
+      return this.close(RejectReason.unavailable, 'this broker belongs to no cluster yet', correlation)
     }
-    const says = `${hello.nodeName} says hello as member ${hello.from} of cluster ${hello.clusterId}`
+    const description = `${hello.nodeName} says hello as member ${hello.from} of cluster ${hello.clusterId}`
     const version = Math.min(hello.versionMax, protocolRange.max)
     if (version < hello.versionMin || version < protocolRange.min) {
       return this.close(
-        Refusal.version,
-        `${says} in versions ${hello.versionMin} to ${hello.versionMax}; spoken are ${protocolRange.min} to ${protocolRange.max}`,
+        RejectReason.version,
+        `${description} in versions ${hello.versionMin} to ${hello.versionMax}; spoken are ${protocolRange.min} to ${protocolRange.max}`,
         correlation
       )
     }
     if (hello.clusterId !== identity.clusterId) {
-      return this.close(Refusal.cluster, `${says}; this is cluster ${identity.clusterId}`, correlation)
+      return this.close(RejectReason.cluster, `${description}; this is cluster ${identity.clusterId}`, correlation)
     }
     if (hello.to !== identity.member) {
-      return this.close(Refusal.member, `${says} to member ${hello.to}; this is member ${identity.member}`, correlation)
+      return this.close(
+        RejectReason.member,
+        `${description} to member ${hello.to}; this is member ${identity.member}`,
+        correlation
+      )
     }
     if (hello.from === identity.member) {
       return this.close(
-        Refusal.member,
-        `${says}, which is this broker: two run with one data folder, or its copy`,
+        RejectReason.member,
+        `${description}, which is this broker: two run with one data folder, or its copy`,
         correlation
       )
     }
     if (hello.from < 1 || (hello.purpose !== Purpose.bulk && hello.purpose !== Purpose.beat)) {
-      return this.close(Refusal.malformed, `${says} for purpose ${hello.purpose}`, correlation)
+      return this.close(RejectReason.malformed, `${description} for purpose ${hello.purpose}`, correlation)
     }
     this.#hello = hello
     this.#version = version
@@ -286,9 +290,10 @@ export class Incoming implements FrameHandler {
   }
 
   isReplacedBy ({ hello }: Incoming): boolean {
-    const mine = this.#hello
-    return mine !== undefined && hello !== undefined && mine.from === hello.from && mine.purpose === hello.purpose &&
-      mine.thread === hello.thread
+    const ownHello = this.#hello
+    return ownHello !== undefined && hello !== undefined && ownHello.from === hello.from &&
+      ownHello.purpose === hello.purpose &&
+      ownHello.thread === hello.thread
   }
 
   // ---- answers and ends
@@ -297,23 +302,23 @@ export class Incoming implements FrameHandler {
   joined (correlation: number, body: object): void {
     if (this.#closed) return
     this.#since = undefined
-    this.#waitMsMax = greetingMsMax
+    this.#waitMsMax = helloMsMax
     const frame = packedFrame(FrameKey.joined, correlation, body)
-    if (frame.length <= answerBytesMax) this.#send(frame)
-    else this.refuse(correlation, Refusal.unavailable, `an answer of ${frame.length} bytes`)
+    if (frame.length <= responseBytesMax) this.#send(frame)
+    else this.reject(correlation, RejectReason.unavailable, `an answer of ${frame.length} bytes`)
   }
 
   /** Says no to one question. */
-  refuse (correlation: number, code: Refusal, reason: string): void {
+  reject (correlation: number, code: RejectReason, reason: string): void {
     if (this.#closed) return
-    this.#complain(code, reason)
-    this.#send(refusedFrame(correlation, { code, reason }))
+    this.#warn(code, reason)
+    this.#send(rejectionFrame(correlation, { code, reason }))
   }
 
   /** Says why, and closes. */
-  close (code: Refusal, reason: string, correlation = 0): void {
+  close (code: RejectReason, reason: string, correlation = 0): void {
     if (this.#closed) return
-    this.refuse(correlation, code, reason)
+    this.reject(correlation, code, reason)
     this.#closed = true
     this.#connection.end(reason)
   }
@@ -327,7 +332,7 @@ export class Incoming implements FrameHandler {
     if (this.#closed || this.#hello !== undefined) return
     this.#since ??= now
     if (now - this.#since <= this.#waitMsMax) return
-    if (this.#questions === 0) this.close(Refusal.late, `nothing was said within ${greetingMsMax} ms`)
+    if (this.#requestCount === 0) this.close(RejectReason.late, `nothing was said within ${helloMsMax} ms`)
     else this.drop('asked and did not leave')
   }
 
@@ -338,7 +343,7 @@ export class Incoming implements FrameHandler {
     if (this.#connection.unsentBytes > unsentBytesMax + frame.length) this.drop('does not take its answers')
   }
 
-  #complain (code: Refusal, reason: string): void {
-    this.#reception.host.complain(code, { remote: this.remote }, `refused (${refusalNames[code]}): ${reason}`)
+  #warn (code: RejectReason, reason: string): void {
+    this.#reception.host.warn(code, { remote: this.remote }, `refused (${rejectReasonNames[code]}): ${reason}`)
   }
 }

@@ -1,7 +1,7 @@
 /** The {@link Transport} of the daemon: node's sockets. One per thread. */
 import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
-import { type CutterOwner, type FrameAnswer, FrameCutter } from '../frame-cutter.ts'
+import { type CutterOwner, type FrameResult, FrameCutter } from '../frame-cutter.ts'
 import { FramePool } from '../frame-pool.ts'
 import { Listener } from '../listener.ts'
 import { headerBytes, openingBytesMax } from './frames.ts'
@@ -134,12 +134,12 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   // ---- what comes in
 
-  frame (bytes: Uint8Array, start: number, end: number): FrameAnswer {
+  frame (bytes: Uint8Array, start: number, end: number): FrameResult {
     this.handler.frame(bytes, start, end)
     return this.#ending || this.#socket.destroyed ? 'enough' : 'taken'
   }
 
-  misfit (size: number): void {
+  invalidLength (size: number): void {
     this.#break(`a frame of ${size} bytes (at most ${this.frameBytesMax})`)
   }
 

@@ -3,7 +3,7 @@
  * `ringmq-delay-ms` or `ringmq-delay-level`); a record without one is delivered at once. Answered when the batch is committed.
  */
 import { defineApi } from '../api.ts'
-import { batchesAnswered, batchesStored } from '../pending-message.ts'
+import { batchesResponse, batchesStored } from '../pending-message.ts'
 
 export const delayedProduce = defineApi({
   key: 10026,
@@ -11,5 +11,5 @@ export const delayedProduce = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: batchesStored,
-  response: batchesAnswered
+  response: batchesResponse
 })

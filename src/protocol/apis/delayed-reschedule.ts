@@ -1,7 +1,7 @@
 /** Gives pending messages another time. The state in the answer is `waiting`, or how the message had ended before. */
 import { defineApi } from '../api.ts'
 import { array, int32, int64, string } from '../schema.ts'
-import { messagesAnswered, topicName } from '../pending-message.ts'
+import { messagesResponse, topicName } from '../pending-message.ts'
 
 export const delayedReschedule = defineApi({
   key: 10029,
@@ -22,5 +22,5 @@ export const delayedReschedule = defineApi({
       })
     })
   },
-  response: messagesAnswered
+  response: messagesResponse
 })

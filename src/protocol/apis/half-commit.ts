@@ -3,13 +3,13 @@
  * message, or how it was decided before.
  */
 import { defineApi } from '../api.ts'
-import { messagesAnswered, messagesAsked } from '../pending-message.ts'
+import { messagesResponse, messagesRequest } from '../pending-message.ts'
 
 export const halfCommit = defineApi({
   key: 10019,
   name: 'halfCommit',
   versions: [0, 0],
   flexibleSince: 0,
-  request: messagesAsked,
-  response: messagesAnswered
+  request: messagesRequest,
+  response: messagesResponse
 })

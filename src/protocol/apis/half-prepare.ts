@@ -3,7 +3,7 @@
  * see `pending/half-terms.ts`. Answered when the batch is committed.
  */
 import { defineApi } from '../api.ts'
-import { batchesAnswered, batchesStored } from '../pending-message.ts'
+import { batchesResponse, batchesStored } from '../pending-message.ts'
 
 export const halfPrepare = defineApi({
   key: 10018,
@@ -11,5 +11,5 @@ export const halfPrepare = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: batchesStored,
-  response: batchesAnswered
+  response: batchesResponse
 })

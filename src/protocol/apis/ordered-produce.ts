@@ -6,7 +6,7 @@
  * answer leaves, so the same request succeeds. NOT_LEADER_OR_FOLLOWER: another broker leads the partition and takes the batch.
  */
 import { defineApi } from '../api.ts'
-import { batchesAnswered, topicName } from '../pending-message.ts'
+import { batchesResponse, topicName } from '../pending-message.ts'
 import { array, byteString, int32, string } from '../schema.ts'
 
 export const orderedProduce = defineApi({
@@ -21,5 +21,5 @@ export const orderedProduce = defineApi({
       groups: array({ messageGroup: string(), records: byteString().nullable() })
     })
   },
-  response: batchesAnswered
+  response: batchesResponse
 })

@@ -13,7 +13,7 @@ import type { ControllerOptions, ControllerTiming } from '../../../src/actors/co
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ActorId, MemberId, NodeId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { LogEntries } from '../../../src/replica/log-entries.ts'
 import type { Replica } from '../../../src/replica/replica.ts'
 import { ActorKit, type KitOutbox } from '../../runtime/kit.ts'
@@ -31,7 +31,7 @@ export const clientId = 4 as ActorId
 const controllerId = 5 as ActorId
 const partitionsFrom = 100
 
-const timing: ControllerTiming = { beatMs: 1000, sessionMs: 6000, balanceMs: 10_000, patienceMs: 10_000 }
+const timing: ControllerTiming = { beatMs: 1000, sessionMs: 6000, balanceMs: 10_000, controllerWaitMs: 10_000 }
 
 export class BrokerNode {
   readonly cluster: Cluster
@@ -48,7 +48,7 @@ export class BrokerNode {
   /** Where there is one, the controller hears later that partitions run. */
   unheard: Array<() => void> | undefined
   readonly groups = new Map<string, ActorId>()
-  readonly answers: AnyMessage[] = []
+  readonly replies: AnyMessage[] = []
   readonly forgotten: string[] = []
   /** What its coordinator in memory was told to hand over. */
   readonly handovers: AnyMessage[] = []
@@ -62,7 +62,7 @@ export class BrokerNode {
   change: Parameters<typeof registration>[1]
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
   endpoints: string[] = []
-  readonly #waiting = new Map<number, (answer: AnyMessage) => void>()
+  readonly #waiting = new Map<number, (reply: AnyMessage) => void>()
   #correlation = 1
   #actorNext = partitionsFrom
 
@@ -126,8 +126,8 @@ export class BrokerNode {
       registration: registration(this.id, this.change),
       founders: cluster.founders,
       knownPeers: cluster.founders,
-      comeBack: peers => ({ run: post => this.#askToJoin(peers.map(({ host }) => host), answer => post(answer)) }),
-      chance: seededChance(cluster.seed * 10_000 + cluster.lives++),
+      comeBack: peers => ({ run: post => this.#askToJoin(peers.map(({ host }) => host), reply => post(reply)) }),
+      random: seededRandom(cluster.seed * 10_000 + cluster.incarnations++),
       defaultPartitions: 1,
       defaultReplicas: 1,
       controllerVoters: 3,
@@ -164,26 +164,28 @@ export class BrokerNode {
   }
 
   /** Over connections of its own to whoever is at these addresses: they need not know where this one is. */
-  #askToJoin (hosts: readonly string[], done: (answer: AnyMessage) => void): void {
-    const asked = this.cluster.nodes.filter(node =>
+  #askToJoin (hosts: readonly string[], done: (reply: AnyMessage) => void): void {
+    const requested = this.cluster.nodes.filter(node =>
       node !== this && node.up && [...this.endpoints, ...hosts].includes(node.raftHost)
     )
-    const answers: AnyMessage[] = []
-    const hear = (answer: AnyMessage): void => {
-      answers.push(answer)
-      if (answers.length < asked.length) return
-      const joined = answers.find(({ errorCode, member }) => errorCode === ErrorCode.NONE && member === this.member)
-      const refused = answers.find(({ errorCode }) => errorCode === ErrorCode.DUPLICATE_RESOURCE)
+    const replies: AnyMessage[] = []
+    const hear = (reply: AnyMessage): void => {
+      replies.push(reply)
+      if (replies.length < requested.length) return
+      const joined = replies.find(({ errorCode, member }) => errorCode === ErrorCode.NONE && member === this.member)
+      const rejected = replies.find(({ errorCode }) => errorCode === ErrorCode.DUPLICATE_RESOURCE)
       this.cluster.later(() =>
         done({
-          kind: 'join-asked',
+          kind: 'join-attempted',
           peers: joined?.peers ?? [],
-          refusal: joined === undefined ? refused?.errorMessage : undefined
+          rejection: joined === undefined ? rejected?.errorMessage : undefined
         })
       )
     }
-    if (asked.length === 0) this.cluster.later(() => done({ kind: 'join-asked', peers: [], refusal: undefined }))
-    for (const node of asked) {
+    if (requested.length === 0) {
+      this.cluster.later(() => done({ kind: 'join-attempted', peers: [], rejection: undefined }))
+    }
+    for (const node of requested) {
       this.cluster.later(() => {
         if (!node.up) return hear({ kind: 'joined', errorCode: ErrorCode.NOT_CONTROLLER })
         node.#waiting.set(node.#correlation, hear)
@@ -201,8 +203,8 @@ export class BrokerNode {
     return registration(this.id, this.change).raftHost
   }
 
-  answer (correlation: number): AnyMessage | undefined {
-    return this.answers.find(answer => answer.correlation === correlation)
+  respond (correlation: number): AnyMessage | undefined {
+    return this.replies.find(reply => reply.correlation === correlation)
   }
 
   tickTo (now: number): void {
@@ -222,7 +224,7 @@ export class BrokerNode {
         })
       )
     }
-    if (out.turnEndAsked) this.cluster.turnEnd(this)
+    if (out.turnEndRequested) this.cluster.turnEnd(this)
   }
 
   #deliver (to: ActorId, message: AnyMessage): void {
@@ -238,7 +240,7 @@ export class BrokerNode {
         else this.forgotten.push(message.id)
         break
       case clientId:
-        this.answers.push(message)
+        this.replies.push(message)
         this.#waiting.get(message.correlation)?.(message)
         break
       default:

@@ -1,54 +1,56 @@
 /** Random histories: brokers stop and start, messages are lost, leaders change while topics come, move and go. In the end all is as it was meant. */
 import t from 'tap'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { testSeeds } from '../../seeds.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
 t.setTimeout(600_000)
 
-interface Asked {
+interface Requested {
   readonly node: BrokerNode
-  readonly life: unknown
+  readonly incarnation: unknown
   readonly correlation: number
   readonly kind: string
 }
 
 class Story {
   readonly cluster: Cluster
-  readonly #chance
-  readonly asked: Asked[] = []
+  readonly #random
+  readonly requested: Requested[] = []
   readonly steps: string[] = []
   #topicNext = 1
 
   constructor (seed: number) {
-    this.#chance = seededChance(seed)
+    this.#random = seededRandom(seed)
     this.cluster = Cluster.ready({
       seed,
       compaction: seed % 2 === 0 ? { changesMax: 4, overhead: 3 } : { changesMax: 1000, overhead: 1000 }
     })
-    const { nodeId, member } = this.#answerOf(this.#ask(this.cluster.node(1), { kind: 'join', body: registration(4) }))
+    const { nodeId, member } = this.#responseOf(
+      this.#ask(this.cluster.node(1), { kind: 'join', body: registration(4) })
+    )
     this.cluster.add(4, nodeId, member)
     this.cluster.advance(3000)
-    this.cluster.carries = () => this.#chance.next() > 0.1
+    this.cluster.carries = () => this.#random.next() > 0.1
   }
 
   #below (count: number): number {
-    return Math.floor(this.#chance.next() * count)
+    return Math.floor(this.#random.next() * count)
   }
   #pick<T> (items: readonly T[]): T {
     return items[this.#below(items.length)]!
   }
 
-  #ask (node: BrokerNode, request: Record<string, unknown>): Asked {
-    const asked = { node, life: node.kit, correlation: node.ask(request), kind: String(request.kind) }
-    this.asked.push(asked)
+  #ask (node: BrokerNode, request: Record<string, unknown>): Requested {
+    const requested = { node, incarnation: node.kit, correlation: node.ask(request), kind: String(request.kind) }
+    this.requested.push(requested)
     this.cluster.settle()
-    return asked
+    return requested
   }
 
-  #answerOf ({ node, correlation }: Asked): AnyMessage {
-    return node.answer(correlation)!
+  #responseOf ({ node, correlation }: Requested): AnyMessage {
+    return node.respond(correlation)!
   }
 
   #names (): string[] {
@@ -57,7 +59,7 @@ class Story {
   }
 
   #some (): number[] {
-    return [1, 2, 3, 4].toSorted(() => this.#chance.next() - 0.5).slice(0, 1 + this.#below(3))
+    return [1, 2, 3, 4].toSorted(() => this.#random.next() - 0.5).slice(0, 1 + this.#below(3))
   }
 
   step (): void {
@@ -100,7 +102,7 @@ class Story {
       case 6:
         this.#ask(node, {
           kind: 'alter-reassignments',
-          partitions: [{ topic, partition: this.#below(3), replicas: this.#chance.next() < 0.2 ? null : this.#some() }],
+          partitions: [{ topic, partition: this.#below(3), replicas: this.#random.next() < 0.2 ? null : this.#some() }],
           allowReplicationFactorChange: true
         })
         break
@@ -115,7 +117,7 @@ class Story {
         this.#ask(node, { kind: 'allocate-producer-id' })
         break
       case 9:
-        this.#ask(node, { kind: 'drain-broker', nodeId: 1 + this.#below(4), drain: this.#chance.next() < 0.3 })
+        this.#ask(node, { kind: 'drain-broker', nodeId: 1 + this.#below(4), drain: this.#random.next() < 0.3 })
         break
       case 10:
         if (up.length > 2) cluster.stop(node.id)
@@ -135,7 +137,7 @@ class Story {
         break
       case 15:
         // A follower that does not get on.
-        for (const group of cluster.groups.all()) if (this.#chance.next() < 0.3) group.frozen = !group.frozen
+        for (const group of cluster.groups.all()) if (this.#random.next() < 0.3) group.frozen = !group.frozen
         cluster.settle()
         break
       default:
@@ -189,7 +191,7 @@ function sees (node: BrokerNode): string[] {
   return [...topics.toSorted(), JSON.stringify({ ...node.image, self: 0 })]
 }
 
-function problemOf ({ cluster, asked }: Story): string | undefined {
+function problemOf ({ cluster, requested }: Story): string | undefined {
   const [first, ...others] = cluster.nodes
   for (const other of others) {
     const [here, there] = [sees(first!), sees(other)]
@@ -223,14 +225,14 @@ function problemOf ({ cluster, asked }: Story): string | undefined {
       return `broker ${node.id} runs ${node.partitions.size}, its links know ${node.groups.size - 1}`
     }
   }
-  const ids = cluster.nodes.flatMap(({ answers }) => answers).filter(({ kind, errorCode }) =>
+  const ids = cluster.nodes.flatMap(({ replies }) => replies).filter(({ kind, errorCode }) =>
     kind === 'producer-id-allocated' && errorCode === 0
   ).map(({ producerId }) => producerId)
   if (new Set(ids).size !== ids.length) return 'a producer id was given twice'
-  for (const { node, life, correlation, kind } of asked) {
-    const count = node.answers.filter(answer => answer.correlation === correlation).length
+  for (const { node, incarnation, correlation, kind } of requested) {
+    const count = node.replies.filter(reply => reply.correlation === correlation).length
     if (count > 1) return `${kind} was answered ${count} times`
-    if (count === 0 && life === node.kit) return `${kind} was not answered`
+    if (count === 0 && incarnation === node.kit) return `${kind} was not answered`
   }
   return undefined
 }

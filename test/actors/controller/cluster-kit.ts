@@ -154,7 +154,7 @@ export class Cluster {
   }
 
   /** Every start of a controller draws other numbers. */
-  lives = 0
+  incarnations = 0
   replicates = true
 
   #replicate (): void {

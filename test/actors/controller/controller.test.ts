@@ -18,7 +18,7 @@ const create = (name: string, replicas: number, more: object = {}): Record<strin
 function created (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {
   const correlation = node.ask(request)
   cluster.settle()
-  return node.answer(correlation)!
+  return node.respond(correlation)!
 }
 
 t.test('founders register, and all brokers know all', async t => {
@@ -44,13 +44,13 @@ t.test('any broker takes a request; its answer finds the topic with its leaders 
     const node = cluster.node(id)
     const correlation = node.ask(create('orders', 3))
     let image: unknown
-    const push = node.answers.push.bind(node.answers)
-    node.answers.push = (...messages) => {
+    const push = node.replies.push.bind(node.replies)
+    node.replies.push = (...messages) => {
       image = shown([...node.topics.values()][0])
       return push(...messages)
     }
     cluster.settle()
-    t.match(node.answer(correlation), {
+    t.match(node.respond(correlation), {
       kind: 'topics-created',
       results: [{ name: 'orders', errorCode: 0, partitions: 3, replicas: 3 }]
     })
@@ -87,14 +87,14 @@ t.test('a request whose way is lost ends at its deadline; one to a broker that i
   cluster.carries = (_from, _to, { kind }) => kind !== 'forward'
   const lost = cluster.node(2).ask({ kind: 'alter-configs', topics: [], validateOnly: false })
   cluster.advance(9000)
-  t.equal(cluster.node(2).answer(lost), undefined)
+  t.equal(cluster.node(2).respond(lost), undefined)
   cluster.advance(2500)
-  t.ok(cluster.node(2).answer(lost))
+  t.ok(cluster.node(2).respond(lost))
   cluster.carries = (_from, _to, { kind }) => kind !== 'forward-answered'
   const open = cluster.node(2).ask({ kind: 'drain-broker', nodeId: 3, drain: false })
   cluster.settle()
   cluster.node(2).feed({ kind: 'member-status', member: 1, up: false })
-  t.match(cluster.node(2).answer(open), { errorCode: ErrorCode.NOT_CONTROLLER })
+  t.match(cluster.node(2).respond(open), { errorCode: ErrorCode.NOT_CONTROLLER })
 })
 
 t.test('an answer waits until the broker that was asked knows what it tells of', async t => {
@@ -110,7 +110,7 @@ t.test('an answer waits until the broker that was asked knows what it tells of',
   const correlation = node.ask({ kind: 'delete-topics', topics: [{ name: 'none', id: null }] })
   cluster.settle()
   t.match(
-    node.answer(correlation),
+    node.respond(correlation),
     { results: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] },
     'nothing was decided: nothing to wait for'
   )
@@ -124,7 +124,7 @@ t.test('what an active controller had decided and nobody else has is refused whe
   const first = cluster.node(1).ask(create('lost', 3))
   const second = cluster.node(2).ask(create('lost-too', 3))
   cluster.settle()
-  t.equal(cluster.node(1).answer(first), undefined, 'not before it is committed')
+  t.equal(cluster.node(1).respond(first), undefined, 'not before it is committed')
   // The others elect one of them, who has none of it.
   cluster.node(1).up = false
   cluster.elect(2)
@@ -132,10 +132,10 @@ t.test('what an active controller had decided and nobody else has is refused whe
   cluster.settle()
   cluster.node(1).up = true
   cluster.settle()
-  t.match(cluster.node(1).answer(first), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
+  t.match(cluster.node(1).respond(first), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
   cluster.advance(12_000)
-  t.match(cluster.node(2).answer(second), { results: [{}] }, 'whoever forwarded is answered too')
-  t.not(cluster.node(2).answer(second)!.results[0].errorCode, 0)
+  t.match(cluster.node(2).respond(second), { results: [{}] }, 'whoever forwarded is answered too')
+  t.not(cluster.node(2).respond(second)!.results[0].errorCode, 0)
   for (const node of cluster.nodes) t.equal(node.topics.size, 0)
   t.match(created(cluster, cluster.node(1), create('lost', 3)), { results: [{ errorCode: 0 }] }, 'its name is free')
 })
@@ -147,8 +147,8 @@ t.test('whoever waits is told at once when the controller that decided leads no 
   cluster.settle()
   cluster.replicates = true
   cluster.elect(1) // in a new term: it has its log
-  t.match(cluster.node(1).answer(correlation), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
-  t.equal(cluster.node(1).answers.filter(answer => answer.correlation === correlation).length, 1)
+  t.match(cluster.node(1).respond(correlation), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
+  t.equal(cluster.node(1).replies.filter(reply => reply.correlation === correlation).length, 1)
   t.match(created(cluster, cluster.node(1), create('kept', 3)), {
     results: [{ errorCode: ErrorCode.TOPIC_ALREADY_EXISTS }]
   })
@@ -160,7 +160,7 @@ t.test('what was decided in the turn in which the lead is handed over is forgott
   const lost = node.ask(create('orders', 3))
   node.replica.transferee = 9 as never
   cluster.settle()
-  t.match(node.answer(lost), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
+  t.match(node.respond(lost), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
   t.match(created(cluster, node, { kind: 'read-metadata', timeoutMs: 0 }), { errorCode: ErrorCode.NOT_CONTROLLER })
   node.replica.transferee = 0 as never
   node.feed({ kind: 'raft-tick' })
@@ -247,15 +247,15 @@ t.test('ids that an earlier leadership of the same broker asked for do not mix w
   const cluster = Cluster.ready()
   const node = cluster.node(1)
   cluster.replicates = false
-  const asked = Array.from({ length: 1500 }, () => node.ask({ kind: 'allocate-producer-id' }))
+  const requested = Array.from({ length: 1500 }, () => node.ask({ kind: 'allocate-producer-id' }))
   cluster.depose()
   cluster.replicates = true
   cluster.elect(1)
-  for (let i = 0; i < 1500; i++) asked.push(node.ask({ kind: 'allocate-producer-id' }))
+  for (let i = 0; i < 1500; i++) requested.push(node.ask({ kind: 'allocate-producer-id' }))
   cluster.settle()
-  const answers = asked.map(correlation => node.answer(correlation)!)
-  t.ok(answers.every(answer => answer !== undefined))
-  const ids = answers.filter(({ errorCode }) => errorCode === 0).map(({ producerId }) => producerId)
+  const replies = requested.map(correlation => node.respond(correlation)!)
+  t.ok(replies.every(reply => reply !== undefined))
+  const ids = replies.filter(({ errorCode }) => errorCode === 0).map(({ producerId }) => producerId)
   t.equal(new Set(ids).size, ids.length)
   t.ok(ids.length >= 1500)
 })
@@ -362,7 +362,7 @@ t.test('a coordinator of groups learns the names of topics that this broker know
   const { id } = created(cluster, cluster.node(1), create('orders', 1)).results[0]!
   const node = cluster.node(3)
   node.feed({ kind: 'name-topics', actor: clientId, ids: ['none', id] })
-  t.same(node.answers.at(-1), { kind: 'topics-named', names: [[id, 'orders']] })
+  t.same(node.replies.at(-1), { kind: 'topics-named', names: [[id, 'orders']] })
 })
 
 t.test('who reads the metadata finds everything in its own image that was committed before; many ask once', async t => {
@@ -370,8 +370,8 @@ t.test('who reads the metadata finds everything in its own image that was commit
   const node = cluster.node(3)
   const others = cluster.nodes.filter(other => other !== node)
   const known: number[] = []
-  const push = node.answers.push.bind(node.answers)
-  node.answers.push = (...messages) => {
+  const push = node.replies.push.bind(node.replies)
+  node.replies.push = (...messages) => {
     known.push(node.topics.size)
     return push(...messages)
   }
@@ -380,13 +380,13 @@ t.test('who reads the metadata finds everything in its own image that was commit
   created(cluster, cluster.node(1), create('orders', 1, { assignments: [[1], [2], [1]] }))
   const first = node.ask(read)
   cluster.advance(20_000)
-  t.match(node.answer(first), { kind: 'metadata-read', errorCode: ErrorCode.NOT_CONTROLLER })
+  t.match(node.respond(first), { kind: 'metadata-read', errorCode: ErrorCode.NOT_CONTROLLER })
   for (const other of others) other.reaches = () => true
   cluster.carried.length = 0
-  const asked = Array.from({ length: 100 }, () => node.ask(read))
+  const requested = Array.from({ length: 100 }, () => node.ask(read))
   cluster.advance(5000)
-  t.ok(asked.every(correlation => node.answer(correlation)?.errorCode === 0))
-  t.same(known, [0, ...asked.map(() => 1)])
+  t.ok(requested.every(correlation => node.respond(correlation)?.errorCode === 0))
+  t.same(known, [0, ...requested.map(() => 1)])
   t.ok(cluster.carried.filter(line => line === '3>1 forward').length < 10)
 })
 
@@ -394,17 +394,17 @@ t.test('reads of the metadata that wait when the active controller is deposed ar
   const cluster = Cluster.ready()
   const node = cluster.node(1)
   node.replica.confirmedRound = 0
-  const asked = Array.from({ length: 10_002 }, () => node.ask({ kind: 'read-metadata', timeoutMs: 0 }))
+  const requested = Array.from({ length: 10_002 }, () => node.ask({ kind: 'read-metadata', timeoutMs: 0 }))
   cluster.settle()
   t.same(
-    node.answers.filter(({ kind }) => kind === 'metadata-read').map(({ correlation }) => correlation),
-    asked.slice(-1),
+    node.replies.filter(({ kind }) => kind === 'metadata-read').map(({ correlation }) => correlation),
+    requested.slice(-1),
     'only so many may wait'
   )
   cluster.depose()
-  const answers = node.answers.filter(({ kind }) => kind === 'metadata-read')
-  t.equal(answers.length, asked.length)
-  t.ok(answers.every(({ errorCode }) => errorCode === ErrorCode.NOT_CONTROLLER))
+  const replies = node.replies.filter(({ kind }) => kind === 'metadata-read')
+  t.equal(replies.length, requested.length)
+  t.ok(replies.every(({ errorCode }) => errorCode === ErrorCode.NOT_CONTROLLER))
 })
 
 t.test('a topic that was made again is another one, also to who was away so long that it is told the state alone', async t => {
@@ -458,12 +458,12 @@ t.test('a replica that starts again is told what is meant now, whatever it was m
     topics: [{ topic: 'orders', replace: true, changes: [{ name: 'retention.ms', operation: 'set', value: '7' }] }],
     validateOnly: false
   })
-  for (const word of ['partition-started', 'leader-elected']) {
+  for (const report of ['partition-started', 'leader-elected']) {
     const [partition] = cluster.node(2).partitions.values()
     Object.assign(partition!, { generation: -1, voters: [], config: {} })
     const { topicId, partition: index } = partition!.spec
     cluster.node(2).feed({
-      kind: word,
+      kind: report,
       topicId,
       partition: index,
       term: 1,
@@ -473,7 +473,7 @@ t.test('a replica that starts again is told what is meant now, whatever it was m
       joint: false,
       generation: -1
     })
-    t.match(partition, { generation: 0, config: { 'retention.ms': '7' } }, word)
+    t.match(partition, { generation: 0, config: { 'retention.ms': '7' } }, report)
     t.equal(partition!.voters.length, 3)
   }
 })
@@ -482,13 +482,13 @@ t.test('a topic is created when its leaders can be reached: one may be elected b
   for (const slow of [1, 2]) {
     const cluster = Cluster.ready()
     const { unheard } = Object.assign(cluster.node(slow), { unheard: [] as Array<() => void> })
-    const asked = cluster.node(1).ask(create('orders', 1, { assignments: [[slow]] }))
+    const requested = cluster.node(1).ask(create('orders', 1, { assignments: [[slow]] }))
     cluster.settle()
     t.equal(unheard.length, 1)
-    t.equal(cluster.node(1).answer(asked), undefined)
+    t.equal(cluster.node(1).respond(requested), undefined)
     for (const hear of unheard) hear()
     cluster.settle()
-    t.match(cluster.node(1).answer(asked), { results: [{ errorCode: 0 }] })
+    t.match(cluster.node(1).respond(requested), { results: [{ errorCode: 0 }] })
     const [partition] = [...cluster.node(slow).topics.values()][0]!.partitions
     t.match(partition, { leader: slow })
     t.ok(partition!.actor >= 0, 'its broker knows the actor')
@@ -592,7 +592,7 @@ t.test('a request that only a newer program knows is refused, and nothing ends b
   }
   const correlation = three.ask({ kind: 'finalize-feature', level: 1, validateOnly: false })
   cluster.settle()
-  t.match(three.answer(correlation), {
+  t.match(three.respond(correlation), {
     kind: 'feature-answered',
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
     errorMessage: /paint-topics/

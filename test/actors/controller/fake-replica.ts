@@ -23,8 +23,8 @@ interface Snapshot {
 type MetadataLog = Pick<
   Log,
   'bytes' |
-  'refusal' |
-  'needsUpkeep' |
+  'rejection' |
+  'needsMaintenance' |
   'maintain' |
   'checkpoint' |
   'logStartOffset' |
@@ -62,8 +62,8 @@ type MetadataReplica = Pick<
 class FakeLog implements MetadataLog {
   readonly bytes = 0
   readonly segments = [new Segment(0 as Offset, 0)]
-  refusal: Log['refusal'] = undefined
-  readonly needsUpkeep = false
+  rejection: Log['rejection'] = undefined
+  readonly needsMaintenance = false
   logStartOffset = 0 as Offset
   snapshots: Snapshot[] = [{ offset: 0 as Offset, bytes: new Uint8Array(0) }]
   readonly #end: () => Offset
@@ -122,7 +122,7 @@ export class FakeReplica implements MetadataReplica {
     return this.node.cluster.metadata
   }
   get canAppend (): boolean {
-    return this.role === 'leader' && this.transferee === 0 && this.log.refusal === undefined
+    return this.role === 'leader' && this.transferee === 0 && this.log.rejection === undefined
   }
 
   readIndex (): number {

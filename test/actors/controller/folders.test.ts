@@ -8,21 +8,21 @@ import { registration } from './records.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-function asked (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
+function requested (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
   const correlation = cluster.node(id).ask(request)
   cluster.settle()
-  return cluster.node(id).answer(correlation)!
+  return cluster.node(id).respond(correlation)!
 }
 
 const join = (cluster: Cluster, id: number, change: Parameters<typeof registration>[1] = {}, through = 2): AnyMessage =>
-  asked(cluster, through, { kind: 'join', body: registration(id, change) })
+  requested(cluster, through, { kind: 'join', body: registration(id, change) })
 
-const status = (cluster: Cluster, through = 1): AnyMessage => asked(cluster, through, { kind: 'describe-quorum' })
+const status = (cluster: Cluster, through = 1): AnyMessage => requested(cluster, through, { kind: 'describe-quorum' })
 const brokerOf = (cluster: Cluster, nodeId: number): AnyMessage =>
   cluster.node(1).image!.brokers.find(broker => broker.nodeId === nodeId) as unknown as AnyMessage
 
 function create (cluster: Cluster, name: string, ...replicas: number[]): TopicId {
-  return asked(cluster, 1, {
+  return requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name, partitions: 1, replicas: replicas.length, config: {}, assignments: [replicas] }],
     validateOnly: false,
@@ -35,9 +35,9 @@ t.test('a link that is silent for a moment gives nobody the place of a broker th
   cluster.node(1).feed({ kind: 'member-status', member: 3, up: false })
   t.match(join(cluster, 3, { directoryId: 'other' }, 1), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
   const earlier = { kind: 'register-broker', nodeId: 3, member: 3, body: registration(3, { host: 'moved' }) }
-  t.match(asked(cluster, 1, earlier), { errorCode: 0 }, 'what it says of itself is heard')
-  asked(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true })
-  t.match(asked(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), {
+  t.match(requested(cluster, 1, earlier), { errorCode: 0 }, 'what it says of itself is heard')
+  requested(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true })
+  t.match(requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), {
     errorCode: ErrorCode.INVALID_REQUEST,
     errorMessage: /running/
   })
@@ -92,10 +92,10 @@ t.test('what a replaced folder led is led by nobody, and it is in sync with noth
 for (const change of [{}, { directoryId: 'new' }]) {
   t.test(`a broker that was struck off and comes back with ${'directoryId' in change ? 'another' : 'its'} folder is fenced until it is ready`, async t => {
     const cluster = Cluster.ready()
-    asked(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true })
+    requested(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true })
     cluster.stop(3)
     cluster.advance(7000)
-    t.match(asked(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: 0 })
+    t.match(requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: 0 })
     t.match(join(cluster, 3, change), { errorCode: 0, nodeId: 3 })
     t.equal(brokerOf(cluster, 3).fenced, true, 'what it said in its earlier life is over')
   })

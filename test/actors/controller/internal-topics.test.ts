@@ -15,16 +15,16 @@ const { name } = groupsTopic
 const level2 = { features: { min: 1, max: 2 } }
 const ready = (founders: number): Cluster => Cluster.ready({ founders, change: () => level2 })
 
-function asked (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
+function requested (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
   const correlation = cluster.node(id).ask(request)
   cluster.settle()
-  return cluster.node(id).answer(correlation)!
+  return cluster.node(id).respond(correlation)!
 }
 
 const make = (cluster: Cluster, id = 1, of = name): AnyMessage =>
-  asked(cluster, id, { kind: 'create-internal-topic', name: of, timeoutMs: 5000 }).results[0]
+  requested(cluster, id, { kind: 'create-internal-topic', name: of, timeoutMs: 5000 }).results[0]
 const create = (cluster: Cluster, topic: string): AnyMessage =>
-  asked(cluster, 1, {
+  requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: topic, partitions: 2, replicas: 1, config: {} }],
     validateOnly: false,
@@ -37,7 +37,7 @@ const replicasOf = (cluster: Cluster): number[] => [
 ]
 
 function join (cluster: Cluster, id: number): void {
-  const { nodeId, member } = asked(cluster, 1, { kind: 'join', body: registration(id, level2) })
+  const { nodeId, member } = requested(cluster, 1, { kind: 'join', body: registration(id, level2) })
   cluster.add(id, nodeId, member, level2)
   cluster.advance(4000)
 }
@@ -46,7 +46,7 @@ t.test('it is made once, whoever asks, and each broker knows its leaders by the 
   const cluster = ready(3)
   const correlations = cluster.nodes.map(node => node.ask({ kind: 'create-internal-topic', name, timeoutMs: 5000 }))
   cluster.settle()
-  const results = cluster.nodes.map((node, index) => node.answer(correlations[index]!)!.results[0])
+  const results = cluster.nodes.map((node, index) => node.respond(correlations[index]!)!.results[0])
   t.match(results[0], { name, errorCode: 0, partitions: 16, replicas: 3 })
   t.equal(new Set(results.map(({ id }) => id)).size, 1)
   for (const node of cluster.nodes) {
@@ -81,17 +81,17 @@ t.test('a broker alone works at its own level before it serves anybody', async t
 t.test('a broker alone with a full disk serves at its own level, or when there is room for the word of that', async t => {
   const cluster = new Cluster({ founders: 1, alone: true, change: () => level2 })
   const node = cluster.node(1)
-  node.replica.log.refusal = 'full'
+  node.replica.log.rejection = 'full'
   cluster.elect(1)
   t.equal(node.image, undefined, 'groups in memory would be lost with its next stop')
-  node.replica.log.refusal = undefined
+  node.replica.log.rejection = undefined
   node.feed({ kind: 'raft-tick' })
   cluster.settle()
   t.equal(node.image!.featureLevel, 2)
   cluster.stop(1)
   cluster.restart(1)
   node.image = undefined
-  node.replica.log.refusal = 'full'
+  node.replica.log.rejection = 'full'
   cluster.elect(1)
   t.match(node.image, { featureLevel: 2 })
 })
@@ -104,10 +104,10 @@ t.test('a broker alone with a full disk serves after an upgrade, at the level th
   node.change = { features: { min: 1, max: 3 } }
   cluster.restart(1)
   node.image = undefined
-  node.replica.log.refusal = 'full'
+  node.replica.log.rejection = 'full'
   cluster.elect(1)
   t.match(node.image, { featureLevel: 2 }, 'groups are in their log since then')
-  node.replica.log.refusal = undefined
+  node.replica.log.rejection = undefined
   cluster.elect(1)
   t.match(node.image, { featureLevel: 3 })
 })
@@ -115,33 +115,33 @@ t.test('a broker alone with a full disk serves after an upgrade, at the level th
 t.test('users cannot change it', async t => {
   const cluster = ready(3)
   const { id } = make(cluster)
-  const refused = {
+  const rejected = {
     errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
     errorMessage: `${name} is an internal topic: only the cluster itself makes and changes it`
   }
   t.match(create(cluster, name), { errorCode: ErrorCode.TOPIC_ALREADY_EXISTS })
   for (const topic of [{ name, id: null }, { name: null, id }]) {
-    t.match(asked(cluster, 2, { kind: 'delete-topics', topics: [topic] }).results, [refused])
+    t.match(requested(cluster, 2, { kind: 'delete-topics', topics: [topic] }).results, [rejected])
   }
   t.match(
-    asked(cluster, 2, {
+    requested(cluster, 2, {
       kind: 'create-partitions',
       topics: [{ name, count: 20, assignments: null }],
       validateOnly: false,
       timeoutMs: 0
     }).results,
-    [refused]
+    [rejected]
   )
   t.match(
-    asked(cluster, 2, {
+    requested(cluster, 2, {
       kind: 'alter-configs',
       topics: [{ topic: name, replace: true, changes: [] }],
       validateOnly: false
     }).results,
-    [refused]
+    [rejected]
   )
   t.match(
-    asked(cluster, 2, {
+    requested(cluster, 2, {
       kind: 'alter-configs',
       topics: [{
         topic: name,
@@ -150,10 +150,10 @@ t.test('users cannot change it', async t => {
       }],
       validateOnly: false
     }).results,
-    [refused]
+    [rejected]
   )
   const reassign = (replicas: number[]): AnyMessage =>
-    asked(cluster, 2, {
+    requested(cluster, 2, {
       kind: 'alter-reassignments',
       partitions: [{ topic: name, partition: 0, replicas }],
       allowReplicationFactorChange: true
@@ -161,7 +161,7 @@ t.test('users cannot change it', async t => {
   t.match(reassign([1, 2]), { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR })
   t.match(reassign([2, 3, 1]), { errorCode: 0 }, 'others, or in another order, they may be')
   t.equal(imageOf(cluster.node(1))!.partitions.length, 16)
-  const marked = asked(cluster, 1, {
+  const marked = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'mine', partitions: 1, replicas: 1, config: { 'ringmq.internal': 'groups' } }],
     validateOnly: false,
@@ -174,7 +174,7 @@ t.test('its partitions hear of topics that are deleted', async t => {
   const cluster = ready(1)
   const { id } = create(cluster, 'orders')
   make(cluster)
-  asked(cluster, 1, { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] })
+  requested(cluster, 1, { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] })
   t.same(cluster.node(1).forgotten.slice(1), Array.from({ length: 16 }, (_, partition) => `${id} in ${partition}`))
 })
 
@@ -196,7 +196,7 @@ t.test('it gets three replicas when there are three brokers, and the work is sha
 t.test('it keeps nobody from draining a broker, and is whole again afterwards', async t => {
   const cluster = ready(3)
   make(cluster)
-  const drain = (drain: boolean): AnyMessage => asked(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain })
+  const drain = (drain: boolean): AnyMessage => requested(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain })
   t.match(drain(true), { errorCode: 0 })
   cluster.advance(5000)
   t.match(drain(true), { errorCode: 0, partitionsLeft: 0 })
@@ -237,7 +237,7 @@ t.test('users leave room for it, before it is there and afterwards', async t => 
   const cluster = new Cluster({ founders: 1, alone: true, change: () => level2 })
   cluster.elect(1)
   const fill = (partitions: number): AnyMessage =>
-    asked(cluster, 1, {
+    requested(cluster, 1, {
       kind: 'create-topics',
       topics: [{ name: `with-${partitions}`, partitions, replicas: 1, config: {} }],
       validateOnly: true,
@@ -265,11 +265,11 @@ t.test('a cluster that worked without it: the broker with the groups gets the to
   t.equal(holder!.image!.featureLevel, 2)
   t.ok(isClosed(imageOf(holder!)!))
   t.same(new Set(shown(imageOf(holder!)).map(String)), new Set(['1,1']))
-  const [asked] = holder!.handovers
-  t.equal(asked!.to.length, 16)
+  const [sent] = holder!.handovers
+  t.equal(sent!.to.length, 16)
   t.equal(cluster.nodes.flatMap(({ handovers }) => handovers).length, holder!.handovers.length, 'nobody else is asked')
   t.match(make(cluster, 2), { errorCode: 0 }, 'no second one is made')
-  holder!.feed({ kind: 'groups-handed-over', correlation: asked!.correlation, isLost: false })
+  holder!.feed({ kind: 'groups-handed-over', correlation: sent!.correlation, isLost: false })
   cluster.advance(20_000)
   t.notOk(isClosed(imageOf(cluster.node(2))!))
   t.same(replicasOf(cluster), [3])
@@ -310,11 +310,11 @@ function raised (): Cluster {
 t.test('a broker that has groups to hand over gives them away to nobody else, not even when it is drained', async t => {
   const cluster = raised()
   const { id } = imageOf(cluster.node(2))!
-  const drain = (): AnyMessage => asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true })
+  const drain = (): AnyMessage => requested(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true })
   t.match(drain(), { errorCode: 0 })
   cluster.advance(5000)
   const partitions = [{ topic: name, partition: 0, replicas: [2] }]
-  const { results } = asked(cluster, 2, {
+  const { results } = requested(cluster, 2, {
     kind: 'alter-reassignments',
     partitions,
     allowReplicationFactorChange: true,

@@ -19,25 +19,25 @@ const self = member(1)
 /** The supervisor does what it is asked when the test says so. */
 function setUp () {
   const state = new MetadataState(founders(3))
-  const asked: string[] = []
+  const requested: string[] = []
   const specs: PartitionSpec[] = []
   const reads: Array<(known: boolean, out: Outbox) => void> = []
   const replicas = new LocalReplicas({
     placer: {
       place: (topic, wanted) => ({
         run: () => {
-          asked.push(`place ${Number(topic)}: ${wanted.map(({ partition }) => partition).join()}`)
+          requested.push(`place ${Number(topic)}: ${wanted.map(({ partition }) => partition).join()}`)
           specs.push(...wanted)
         }
       }),
       stop: (topic, partitions) => ({
         run: () => {
-          asked.push(`stop ${Number(topic)}: ${partitions.join()}`)
+          requested.push(`stop ${Number(topic)}: ${partitions.join()}`)
         }
       }),
       remove: (topic, partitions) => ({
         run: () => {
-          asked.push(`remove ${Number(topic)}: ${partitions.join()}`)
+          requested.push(`remove ${Number(topic)}: ${partitions.join()}`)
         }
       })
     },
@@ -62,7 +62,7 @@ function setUp () {
     read (out: KitOutbox, known = true): void {
       for (const done of reads.splice(0)) done(known, out)
     },
-    get readsAsked () {
+    get readsRequested () {
       return reads.length
     },
     apply (record: MetadataRecord): void {
@@ -77,7 +77,7 @@ function setUp () {
       const made = out
       out = new KitOutbox(new ActorKit({ receive: () => {} }))
       told = made.told.map(({ to, message }) => ({ to, ...message }))
-      return asked.splice(0)
+      return requested.splice(0)
     },
     /** By the last work. */
     get told () {
@@ -141,7 +141,7 @@ t.test('before the metadata log is known as far as it is committed, nothing is r
   s.apply(moved(1, 1, 3, 1))
   s.replicas.verify()
   s.replicas.verify()
-  t.equal(s.readsAsked, 1)
+  t.equal(s.readsRequested, 1)
   t.same(s.asks(out => s.read(out, false)), [], 'nobody could say')
   s.replicas.verify()
   t.same(s.asks(out => s.read(out)), ['remove 1: 0'])
@@ -176,8 +176,8 @@ t.test('what is placed is told to the links, and what is meant to the partition'
 t.test('a large topic is placed piece by piece', async t => {
   const s = setUp()
   s.asks(out => s.replicas.run(out))
-  const asked = s.asks(() => s.apply(created(1, Array.from({ length: 120 }, () => [1]))))
-  t.same(asked.map(text => text.split(',').length), [50, 50, 20])
+  const requested = s.asks(() => s.apply(created(1, Array.from({ length: 120 }, () => [1]))))
+  t.same(requested.map(text => text.split(',').length), [50, 50, 20])
   s.asks(out => s.replicas.placed(placed(1, 0, 1), out))
   t.equal(s.replicas.raftGroups().length, 2)
 })
@@ -208,7 +208,7 @@ t.test('a replica that was taken away and given back before this broker heard of
   t.same(s.asks(() => s.apply(moved(1, 0, 2))), ['stop 1: 0'], 'from now on it says nothing more')
   t.same(s.asks(() => s.apply(moved(1, 0, 2, 1))), [])
   t.same(s.asks(out => s.replicas.stopped(stopped(1, true, 0), out)), ['place 1: 0'], 'with what it has')
-  t.equal(s.readsAsked, 0)
+  t.equal(s.readsRequested, 0)
   s.asks(out => s.replicas.placed(placed(1, 0), out))
   t.same(s.asks(() => s.apply(moved(1, 1, 2))), ['stop 1: 1'])
   t.same(s.asks(out => s.replicas.stopped(stopped(1, true, 1), out)), [], 'what is known here may be old')
@@ -216,7 +216,7 @@ t.test('a replica that was taken away and given back before this broker heard of
   s.asks(out => s.replicas.placed(placed(1, 1), out))
   t.same(s.asks(() => s.apply(moved(1, 1, 2))), ['stop 1: 1'])
   t.same(s.asks(out => s.replicas.stopped(stopped(1, true, 1), out)), [])
-  t.equal(s.readsAsked, 2)
+  t.equal(s.readsRequested, 2)
   t.same(s.asks(out => s.read(out)), ['remove 1: 1'], 'by the word that was asked for after it stopped')
 })
 

@@ -8,14 +8,14 @@ import { registration } from './records.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-function asked (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
+function requested (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
   const correlation = cluster.node(id).ask(request)
   cluster.settle()
-  return cluster.node(id).answer(correlation)!
+  return cluster.node(id).respond(correlation)!
 }
 
 function create (cluster: Cluster, name: string, replicas: number, partitions = 3): TopicId {
-  return asked(cluster, 1, {
+  return requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name, partitions, replicas, config: {} }],
     validateOnly: false,
@@ -24,7 +24,7 @@ function create (cluster: Cluster, name: string, replicas: number, partitions = 
 }
 
 const join = (cluster: Cluster, id: number, change: Parameters<typeof registration>[1] = {}, through = 2): AnyMessage =>
-  asked(cluster, through, { kind: 'join', body: registration(id, change) })
+  requested(cluster, through, { kind: 'join', body: registration(id, change) })
 
 /** Joins, and starts. */
 function joined (cluster: Cluster, id: number, change: Parameters<typeof registration>[1] = {}): BrokerNode {
@@ -35,14 +35,14 @@ function joined (cluster: Cluster, id: number, change: Parameters<typeof registr
 }
 
 const reassign = (cluster: Cluster, partition: number, replicas: number[] | null, more: object = {}): AnyMessage =>
-  asked(cluster, 3, {
+  requested(cluster, 3, {
     kind: 'alter-reassignments',
     partitions: [{ topic: 'orders', partition, replicas }],
     allowReplicationFactorChange: true,
     ...more
   })
 const listed = (cluster: Cluster): AnyMessage[] =>
-  asked(cluster, 2, { kind: 'list-reassignments', partitions: null }).partitions
+  requested(cluster, 2, { kind: 'list-reassignments', partitions: null }).partitions
 const imageOf = (cluster: Cluster, id: number, topic: TopicId): Array<[number, number[]]> =>
   shown(cluster.node(id).topics.get(topic))
 
@@ -87,7 +87,7 @@ t.test('what a stranger says is looked at first', async t => {
     { ...registration(4), host: 7 },
     { ...registration(4), raftHost: 'a\0b' }
   ]) {
-    t.match(asked(cluster, 1, { kind: 'join', body }), { errorCode: ErrorCode.INVALID_REQUEST })
+    t.match(requested(cluster, 1, { kind: 'join', body }), { errorCode: ErrorCode.INVALID_REQUEST })
   }
   t.match(join(cluster, 4, { features: { min: 2, max: 3 } }), {
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
@@ -99,7 +99,7 @@ t.test('the first brokers after a lone founder become voters, later ones learn',
   const cluster = Cluster.ready({ founders: 1 })
   t.same(cluster.metadata.voters, [1])
   for (const id of [2, 3, 4]) {
-    const { nodeId, member } = asked(cluster, 1, { kind: 'join', body: registration(id) })
+    const { nodeId, member } = requested(cluster, 1, { kind: 'join', body: registration(id) })
     cluster.add(id, nodeId, member)
     cluster.advance(4000)
   }
@@ -135,7 +135,7 @@ t.test('a partition moves: the replica that leaves goes when the others have eve
 t.test('a move that is taken back, and what cannot be moved', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, {
+  const id = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
     validateOnly: false,
@@ -148,7 +148,7 @@ t.test('a move that is taken back, and what cannot be moved', async t => {
   })
   t.match(reassign(cluster, 0, [1, 1]), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
   t.match(reassign(cluster, 0, []), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
-  asked(cluster, 1, {
+  requested(cluster, 1, {
     kind: 'alter-configs',
     topics: [{
       topic: 'orders',
@@ -160,7 +160,7 @@ t.test('a move that is taken back, and what cannot be moved', async t => {
   t.match(reassign(cluster, 0, [1]), {
     results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /min.insync.replicas/ }]
   })
-  asked(cluster, 1, {
+  requested(cluster, 1, {
     kind: 'alter-configs',
     topics: [{ topic: 'orders', replace: true, changes: [] }],
     validateOnly: false
@@ -185,7 +185,7 @@ t.test('a move that is taken back, and what cannot be moved', async t => {
 t.test('a move goes on under another active controller, and an old word about it ends nothing', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, {
+  const id = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
     validateOnly: false,
@@ -247,7 +247,7 @@ t.test('a move goes on under another active controller, and an old word about it
 
 t.test('a broker that the active controller alone cannot reach: others lead what it led', async t => {
   const cluster = Cluster.ready()
-  const { id } = asked(cluster, 1, {
+  const { id } = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 2, replicas: 3, config: {}, assignments: [[3, 2, 1], [3, 1, 2]] }],
     validateOnly: false,
@@ -264,7 +264,7 @@ t.test('a broker that the active controller alone cannot reach: others lead what
 
 t.test('a controller that was paused leaves all leaders where they are', async t => {
   const cluster = Cluster.ready()
-  const { id } = asked(cluster, 1, {
+  const { id } = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{
       name: 'orders',
@@ -290,7 +290,7 @@ t.test('a controller that was paused leaves all leaders where they are', async t
 t.test('a move that is sent elsewhere in the moment of its arrival has not arrived', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, {
+  const id = requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
     validateOnly: false,
@@ -341,7 +341,7 @@ t.test('a broker whose disk was erased comes back as another member, and gets it
   t.same(imageOf(cluster, 1, id).map(([, replicas]) => replicas), before.map(([, replicas]) => replicas))
   for (const partition of [0, 1, 2]) t.same(cluster.groups.at(id, partition).voters.toSorted(), [1, 2, 4])
   t.same(cluster.metadata, { voters: [1, 2, 4], outgoing: [], learners: [] }, 'it votes in the place of its old folder')
-  t.match(asked(cluster, 1, { kind: 'describe-quorum' }), { reassigning: 0, underReplicated: 0 })
+  t.match(requested(cluster, 1, { kind: 'describe-quorum' }), { reassigning: 0, underReplicated: 0 })
   t.same(listed(cluster), [])
 })
 
@@ -363,18 +363,18 @@ t.test('also while another broker is down: nothing is given up, and all goes on 
 
 t.test('draining a broker moves everything away; then it can be struck off', async t => {
   const cluster = Cluster.ready()
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 9, drain: true }), {
+  t.match(requested(cluster, 2, { kind: 'drain-broker', nodeId: 9, drain: true }), {
     errorCode: ErrorCode.BROKER_NOT_AVAILABLE
   })
   const id = create(cluster, 'orders', 3)
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), {
+  t.match(requested(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), {
     errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
     errorMessage: /2 other brokers/
   })
   joined(cluster, 4)
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 3 })
+  t.match(requested(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 3 })
   cluster.advance(3000)
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 0 })
+  t.match(requested(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 0 })
   t.equal(cluster.node(1).partitions.size, 0)
   for (const [leader, replicas] of imageOf(cluster, 2, id)) {
     t.ok(!replicas.includes(1) && leader !== 1 && replicas.length === 3)
@@ -382,29 +382,29 @@ t.test('draining a broker moves everything away; then it can be struck off', asy
   t.same(cluster.metadata, { voters: [4, 2, 3], outgoing: [], learners: [1] })
   const other = create(cluster, 'more', 3, 2)
   t.ok(imageOf(cluster, 2, other).every(([, replicas]) => !replicas.includes(1)), 'nothing new comes to it')
-  t.match(asked(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), {
+  t.match(requested(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), {
     errorCode: ErrorCode.INVALID_REQUEST,
     errorMessage: /running/
   })
   cluster.elect(2)
   cluster.stop(1)
   cluster.advance(7000)
-  t.match(asked(cluster, 2, { kind: 'remove-broker', nodeId: 3 }), { errorCode: ErrorCode.INVALID_REQUEST })
-  t.match(asked(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), { errorCode: 0 })
+  t.match(requested(cluster, 2, { kind: 'remove-broker', nodeId: 3 }), { errorCode: ErrorCode.INVALID_REQUEST })
+  t.match(requested(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), { errorCode: 0 })
   cluster.advance(2000)
   t.same(cluster.node(2).image!.brokers.map(({ nodeId }) => nodeId), [2, 3, 4])
   t.same(cluster.metadata, { voters: [4, 2, 3], outgoing: [], learners: [] })
   t.same(cluster.node(2).peers.map(({ member }) => member), [3, 4])
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: false }), {
+  t.match(requested(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: false }), {
     errorCode: ErrorCode.BROKER_NOT_AVAILABLE
   })
 })
 
 t.test('a broker that is drained no more takes partitions again', async t => {
   const cluster = Cluster.ready()
-  asked(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: true })
+  requested(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: true })
   t.match(
-    asked(cluster, 1, {
+    requested(cluster, 1, {
       kind: 'create-topics',
       topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }],
       validateOnly: false,
@@ -412,9 +412,9 @@ t.test('a broker that is drained no more takes partitions again', async t => {
     }),
     { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }] }
   )
-  asked(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: false })
+  requested(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: false })
   t.match(
-    asked(cluster, 1, {
+    requested(cluster, 1, {
       kind: 'create-topics',
       topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }],
       validateOnly: false,
@@ -440,7 +440,7 @@ t.test('elections that are asked for', async t => {
   const cluster = Cluster.ready()
   const id = create(cluster, 'orders', 3)
   const elect = (partitions: object[] | null, preferred = true): AnyMessage =>
-    asked(cluster, 2, { kind: 'elect-leaders', preferred, partitions, timeoutMs: 2000 })
+    requested(cluster, 2, { kind: 'elect-leaders', preferred, partitions, timeoutMs: 2000 })
   t.match(elect([{ topic: 'orders', partition: 0 }, { topic: 'none', partition: 0 }]), {
     errorCode: 0,
     results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }]
@@ -450,7 +450,11 @@ t.test('elections that are asked for', async t => {
     results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }]
   }, 'unclean, and there is a leader')
   const transfer = (partition: number, to: number): AnyMessage =>
-    asked(cluster, 3, { kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition, to }], timeoutMs: 2000 })
+    requested(cluster, 3, {
+      kind: 'transfer-leaders',
+      partitions: [{ topic: 'orders', partition, to }],
+      timeoutMs: 2000
+    })
   const [leader, replicas] = imageOf(cluster, 1, id)[0]!
   const to = replicas.find(node => node !== leader)!
   t.match(transfer(0, to), { results: [{ errorCode: 0 }] })
@@ -470,9 +474,9 @@ t.test('elections that are asked for', async t => {
     timeoutMs: 2000
   })
   cluster.advance(1000)
-  t.equal(cluster.node(3).answer(late), undefined)
+  t.equal(cluster.node(3).respond(late), undefined)
   cluster.advance(2000)
-  t.match(cluster.node(3).answer(late), { results: [{ errorCode: ErrorCode.REQUEST_TIMED_OUT }] })
+  t.match(cluster.node(3).respond(late), { results: [{ errorCode: ErrorCode.REQUEST_TIMED_OUT }] })
 })
 
 t.test('a leader whose preferred replica is not in sync keeps leading', async t => {
@@ -483,7 +487,7 @@ t.test('a leader whose preferred replica is not in sync keeps leading', async t 
   cluster.stop(preferred)
   const through = preferred === 2 ? 3 : 2
   t.match(
-    asked(cluster, through, {
+    requested(cluster, through, {
       kind: 'elect-leaders',
       preferred: true,
       partitions: [{ topic: 'orders', partition: 0 }],
@@ -503,9 +507,9 @@ t.test('a broker that is about to stop leads nothing any more, and nothing comes
   t.ok(led > 0)
   const correlation = node.ask({ kind: 'broker-leaving', timeoutMs: 10_000 })
   cluster.advance(300)
-  t.match(node.answer(correlation), { kind: 'broker-left', partitionsLeft: 0, partitionsGiven: led })
+  t.match(node.respond(correlation), { kind: 'broker-left', partitionsLeft: 0, partitionsGiven: led })
   t.match(
-    asked(cluster, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }),
+    requested(cluster, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }),
     { partitionsGiven: led },
     'each thread asks, and hears the same'
   )
@@ -513,7 +517,7 @@ t.test('a broker that is about to stop leads nothing any more, and nothing comes
   t.not(cluster.leader!.id, 1, 'the metadata group has another leader too')
   cluster.advance(20_000)
   t.ok(imageOf(cluster, 2, id).every(([leader]) => leader !== 1))
-  const more = asked(cluster, 2, {
+  const more = requested(cluster, 2, {
     kind: 'create-topics',
     topics: [{ name: 'x', partitions: 2, replicas: 2, config: {} }],
     validateOnly: false,
@@ -531,7 +535,7 @@ t.test('brokers that stop together hand over to those that stay', async t => {
   })
   cluster.advance(2500)
   for (const { node, correlation } of leaving) {
-    t.match(node.answer(correlation), { kind: 'broker-left', partitionsLeft: 0 })
+    t.match(node.respond(correlation), { kind: 'broker-left', partitionsLeft: 0 })
   }
   t.ok(imageOf(cluster, 3, id).every(([leader]) => leader === 3))
   t.equal(cluster.leader!.id, 3)
@@ -542,13 +546,13 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
   const id = create(cluster, 'orders', 3, 6)
   const alone = new Cluster({ founders: 1, alone: true })
   alone.elect(1)
-  asked(alone, 1, {
+  requested(alone, 1, {
     kind: 'create-topics',
     topics: [{ name: 'x', partitions: 3, replicas: 1, config: {} }],
     validateOnly: false,
     timeoutMs: 5000
   })
-  t.match(asked(alone, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), {
+  t.match(requested(alone, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), {
     kind: 'broker-left',
     partitionsLeft: 0,
     partitionsGiven: 0
@@ -556,9 +560,9 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
   for (let partition = 0; partition < 6; partition++) cluster.groups.at(id, partition).frozen = true
   const correlation = cluster.node(1).ask({ kind: 'broker-leaving', timeoutMs: 3000 })
   cluster.advance(2500)
-  t.equal(cluster.node(1).answer(correlation), undefined)
+  t.equal(cluster.node(1).respond(correlation), undefined)
   cluster.advance(1000)
-  t.match(cluster.node(1).answer(correlation), { partitionsLeft: 2, partitionsGiven: 0 })
+  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 2, partitionsGiven: 0 })
 })
 
 t.test('the feature level rises when all brokers can do more, and never falls', async t => {
@@ -566,7 +570,7 @@ t.test('the feature level rises when all brokers can do more, and never falls', 
   cluster.advance(2000)
   for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 2)
   const finalize = (level: number, validateOnly = false): AnyMessage =>
-    asked(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
+    requested(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
   t.match(finalize(3), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 2, errorMessage: /broker-3/ })
   t.match(finalize(1), { errorCode: ErrorCode.INVALID_UPDATE_VERSION })
   t.match(finalize(2), { errorCode: 0, level: 2 })
@@ -633,18 +637,18 @@ t.test('a leader that is asked to hand over is not asked again at once: asking k
   const id = create(cluster, 'orders', 3, 1)
   const group = cluster.groups.at(id, 0)
   group.frozen = true
-  let asked = 0
+  let sent = 0
   Object.defineProperty(group, 'transferTo', {
     get: () => 0,
     set: () => {
-      asked++
+      sent++
     }
   })
   cluster.node(group.leader).ask({ kind: 'broker-leaving', timeoutMs: 4000 })
   cluster.advance(1000)
-  t.equal(asked, 1)
+  t.equal(sent, 1)
   cluster.advance(1000)
-  t.equal(asked, 2)
+  t.equal(sent, 2)
 })
 
 t.test('a folder that was replaced speaks for its node no more', async t => {
@@ -659,7 +663,7 @@ t.test('a folder that was replaced speaks for its node no more', async t => {
     from: 3,
     body: { kind: 'broker-beat', leaving: true, ready: true, bytes: 0 }
   })
-  t.match(asked(cluster, 1, { kind: 'describe-quorum' }).brokers.find(({ nodeId }: AnyMessage) => nodeId === 3), {
+  t.match(requested(cluster, 1, { kind: 'describe-quorum' }).brokers.find(({ nodeId }: AnyMessage) => nodeId === 3), {
     leaving: false,
     member: 4
   })
@@ -671,7 +675,7 @@ for (const restarts of [false, true]) {
     const three = cluster.node(3)
     const move = (...replicas: number[]): void => {
       t.match(
-        asked(cluster, 1, {
+        requested(cluster, 1, {
           kind: 'alter-reassignments',
           partitions: [{ topic: 'orders', partition: 0, replicas }],
           allowReplicationFactorChange: true
@@ -680,7 +684,7 @@ for (const restarts of [false, true]) {
       )
       cluster.advance(2000)
     }
-    const { id } = asked(cluster, 1, {
+    const { id } = requested(cluster, 1, {
       kind: 'create-topics',
       topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
       validateOnly: false,
@@ -732,13 +736,13 @@ t.test('a new folder of a broker that was ready a moment ago is fenced until it 
 
 t.test('leaders that are asked for twice in one request are told of twice', async t => {
   const cluster = Cluster.ready()
-  asked(cluster, 1, {
+  requested(cluster, 1, {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
     validateOnly: false,
     timeoutMs: 5000
   })
-  asked(cluster, 1, {
+  requested(cluster, 1, {
     kind: 'transfer-leaders',
     partitions: [{ topic: 'orders', partition: 0, to: 2 }],
     timeoutMs: 5000
@@ -752,5 +756,5 @@ t.test('leaders that are asked for twice in one request are told of twice', asyn
   })
   cluster.settle()
   cluster.advance(1000)
-  t.match(cluster.node(1).answer(correlation), { results: [{ errorCode: 0 }, { errorCode: 0 }] })
+  t.match(cluster.node(1).respond(correlation), { results: [{ errorCode: 0 }, { errorCode: 0 }] })
 })

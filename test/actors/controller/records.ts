@@ -2,7 +2,7 @@
 import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/domain/ids.ts'
 import type { Founder } from '../../../src/base/address.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
-import type { Chance } from '../../../src/base/prng.ts'
+import type { RandomSource } from '../../../src/base/prng.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import type { BrokerRegistration } from '../../../src/actors/controller/messages.ts'
@@ -76,24 +76,24 @@ export function created (
   }
 }
 
-const pick = <T>(items: readonly T[], chance: Chance): T => items[Math.floor(chance.next() * items.length)]!
+const pick = <T>(items: readonly T[], random: RandomSource): T => items[Math.floor(random.next() * items.length)]!
 
 /** A record that could be decided now; undefined: what was drawn does not fit. */
-export function randomRecord (state: MetadataState, chance: Chance, brokers: number): MetadataRecord | undefined {
+export function randomRecord (state: MetadataState, random: RandomSource, brokers: number): MetadataRecord | undefined {
   const topics = [...state.topics.values()]
-  const topic = topics.length > 0 ? pick(topics, chance) : undefined
+  const topic = topics.length > 0 ? pick(topics, random) : undefined
   const some = (): MemberId[] => {
     const all = Array.from({ length: brokers }, (_, index) => member(index + 1))
-    return all.toSorted(() => chance.next() - 0.5).slice(0, 1 + Math.floor(chance.next() * Math.min(3, brokers)))
+    return all.toSorted(() => random.next() - 0.5).slice(0, 1 + Math.floor(random.next() * Math.min(3, brokers)))
   }
-  const partition = (): PartitionIndex => Math.floor(chance.next() * topic!.partitions.length) as PartitionIndex
-  const nodeId = node(1 + Math.floor(chance.next() * brokers))
-  switch (Math.floor(chance.next() * 15)) {
+  const partition = (): PartitionIndex => Math.floor(random.next() * topic!.partitions.length) as PartitionIndex
+  const nodeId = node(1 + Math.floor(random.next() * brokers))
+  switch (Math.floor(random.next() * 15)) {
     case 0:
     case 1: {
       let number = 1
       while (state.topics.has(topicId(number)) || state.topicByName(`topic-${number}`) !== undefined) number++
-      return created(number, Array.from({ length: 1 + Math.floor(chance.next() * 4) }, () => some()))
+      return created(number, Array.from({ length: 1 + Math.floor(random.next() * 4) }, () => some()))
     }
     case 2:
       return topic === undefined ? undefined : { kind: 'topic-deleted', id: topic.id }
@@ -102,7 +102,7 @@ export function randomRecord (state: MetadataState, chance: Chance, brokers: num
     case 4:
       return topic === undefined
         ? undefined
-        : { kind: 'topic-config-changed', id: topic.id, config: { 'retention.ms': String(chance.uint32()) } }
+        : { kind: 'topic-config-changed', id: topic.id, config: { 'retention.ms': String(random.uint32()) } }
     case 5:
     case 6: {
       if (topic === undefined) return undefined
@@ -125,18 +125,18 @@ export function randomRecord (state: MetadataState, chance: Chance, brokers: num
     case 10:
       return registered(
         nodeId,
-        chance.next() < 0.3
-          ? { member: state.memberNext, directoryId: `folder-${chance.uint32()}` }
-          : { member: state.memberOf(nodeId) ?? member(nodeId), port: 1 + Math.floor(chance.next() * 60000) }
+        random.next() < 0.3
+          ? { member: state.memberNext, directoryId: `folder-${random.uint32()}` }
+          : { member: state.memberOf(nodeId) ?? member(nodeId), port: 1 + Math.floor(random.next() * 60000) }
       )
     case 11:
-      return { kind: chance.next() < 0.5 ? 'broker-fenced' : 'broker-unfenced', nodeId }
+      return { kind: random.next() < 0.5 ? 'broker-fenced' : 'broker-unfenced', nodeId }
     case 12:
-      return { kind: 'broker-draining', nodeId, draining: chance.next() < 0.5 }
+      return { kind: 'broker-draining', nodeId, draining: random.next() < 0.5 }
     case 13:
       return topic === undefined
         ? undefined
-        : { kind: 'topic-renamed', id: topic.id, name: `renamed-${chance.uint32()}` }
+        : { kind: 'topic-renamed', id: topic.id, name: `renamed-${random.uint32()}` }
     default:
       return { kind: 'producer-ids-reserved', end: state.producerIdEnd + 1000 }
   }

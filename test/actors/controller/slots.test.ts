@@ -9,15 +9,15 @@ t.setTimeout(600_000)
 
 const level = (max: number): object => ({ features: { min: 1, max } })
 
-function asked (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {
+function requested (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {
   const correlation = node.ask(request)
   cluster.settle()
-  return node.answer(correlation)!
+  return node.respond(correlation)!
 }
 
 function withTopic (options: ConstructorParameters<typeof Cluster>[0] = {}): { cluster: Cluster, topicId: TopicId } {
   const cluster = Cluster.ready({ change: () => level(slotsLevel), ...options })
-  const { results } = asked(cluster, cluster.node(1), {
+  const { results } = requested(cluster, cluster.node(1), {
     kind: 'create-topics',
     topics: [{ name: 'orders', partitions: 3, replicas: 3, config: {} }],
     validateOnly: false,
@@ -35,26 +35,26 @@ const assign = (topicId: TopicId, slots: readonly number[]): Record<string, unkn
 t.test('slots are spread evenly, and every broker knows them', async t => {
   const { cluster, topicId } = withTopic()
   const slots = Array.from({ length: 300 }, (_, i) => i * 13)
-  const answers = [1, 2, 3].map(id => asked(cluster, cluster.node(id), assign(topicId, slots.slice(0, id * 100))))
-  const { partitions } = answers[2]!
-  for (const [i, answer] of answers.entries()) {
-    t.match(answer, { errorCode: 0, partitions: partitions.slice(0, (i + 1) * 100) })
+  const replies = [1, 2, 3].map(id => requested(cluster, cluster.node(id), assign(topicId, slots.slice(0, id * 100))))
+  const { partitions } = replies[2]!
+  for (const [i, reply] of replies.entries()) {
+    t.match(reply, { errorCode: 0, partitions: partitions.slice(0, (i + 1) * 100) })
   }
   for (const { topics } of cluster.nodes) {
     const table = topics.get(topicId)!.slots
     t.same(slots.map(slot => slotPartition(table, slot)), partitions)
     t.same(slotCounts(table, 3), [100, 100, 100])
   }
-  t.match(asked(cluster, cluster.node(2), assign(topicId, [0, 5, 5, 0])), {
+  t.match(requested(cluster, cluster.node(2), assign(topicId, [0, 5, 5, 0])), {
     partitions: [partitions[0], Number, Number, partitions[0]]
   })
 })
 
 t.test('a new topic of the same name begins anew, and partitions that are added get the next slots', async t => {
   const { cluster, topicId } = withTopic()
-  asked(cluster, cluster.node(1), assign(topicId, [1, 2, 3]))
+  requested(cluster, cluster.node(1), assign(topicId, [1, 2, 3]))
   t.match(
-    asked(cluster, cluster.node(1), {
+    requested(cluster, cluster.node(1), {
       kind: 'create-partitions',
       topics: [{ name: 'orders', count: 4, assignments: null }],
       validateOnly: false,
@@ -62,9 +62,9 @@ t.test('a new topic of the same name begins anew, and partitions that are added 
     }),
     { results: [{ errorCode: 0 }] }
   )
-  t.match(asked(cluster, cluster.node(1), assign(topicId, [4])), { partitions: [3] })
-  asked(cluster, cluster.node(1), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] })
-  t.match(asked(cluster, cluster.node(1), assign(topicId, [4])), {
+  t.match(requested(cluster, cluster.node(1), assign(topicId, [4])), { partitions: [3] })
+  requested(cluster, cluster.node(1), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] })
+  t.match(requested(cluster, cluster.node(1), assign(topicId, [4])), {
     errorCode: ErrorCode.UNKNOWN_TOPIC_ID,
     partitions: []
   })
@@ -72,18 +72,18 @@ t.test('a new topic of the same name begins anew, and partitions that are added 
 
 t.test('what an earlier controller gave out stays, also after snapshots and restarts; what it could not commit counts for nobody', async t => {
   const { cluster, topicId } = withTopic({ compaction: { changesMax: 2, overhead: 0 } })
-  const { partitions } = asked(cluster, cluster.node(2), assign(topicId, [7, 8, 9]))
+  const { partitions } = requested(cluster, cluster.node(2), assign(topicId, [7, 8, 9]))
   cluster.replicates = false
   const lost = cluster.node(1).ask(assign(topicId, [10]))
   cluster.settle()
-  t.equal(cluster.node(1).answer(lost), undefined, 'not before it is committed')
+  t.equal(cluster.node(1).respond(lost), undefined, 'not before it is committed')
   cluster.node(1).up = false
   cluster.replicates = true
   cluster.elect(2)
-  t.match(asked(cluster, cluster.node(3), assign(topicId, [9, 7, 8])), {
+  t.match(requested(cluster, cluster.node(3), assign(topicId, [9, 7, 8])), {
     partitions: [partitions[2], partitions[0], partitions[1]]
   })
-  const { partitions: [tenth] } = asked(cluster, cluster.node(3), assign(topicId, [10]))
+  const { partitions: [tenth] } = requested(cluster, cluster.node(3), assign(topicId, [10]))
   cluster.restart(1)
   cluster.advance(5000)
   cluster.stop(3)
@@ -97,10 +97,10 @@ t.test('what an earlier controller gave out stays, also after snapshots and rest
 t.test('what is refused', async t => {
   const { cluster, topicId } = withTopic()
   for (const slots of [[-1], [4096], [1.5]]) {
-    t.match(asked(cluster, cluster.node(1), assign(topicId, slots)), { errorCode: ErrorCode.INVALID_REQUEST })
+    t.match(requested(cluster, cluster.node(1), assign(topicId, slots)), { errorCode: ErrorCode.INVALID_REQUEST })
   }
   const old = withTopic({ change: id => level(id === 3 ? slotsLevel - 1 : slotsLevel) })
-  t.match(asked(old.cluster, old.cluster.node(1), assign(old.topicId, [1])), {
+  t.match(requested(old.cluster, old.cluster.node(1), assign(old.topicId, [1])), {
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
     errorMessage: /feature level 6, and the cluster is at 5/
   })

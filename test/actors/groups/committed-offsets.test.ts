@@ -16,7 +16,7 @@ function consumerMetadata (...topics: string[]): Uint8Array {
 /** A stable group of one member that reads the topic `read`. */
 function consumer (kit: GroupKit): { memberId: string, generation: number } {
   const { joining } = kit.enter({ protocols: [{ name: 'range', metadata: consumerMetadata('read') }] })
-  const joined = kit.answer('joined', joining)
+  const joined = kit.respond('joined', joining)
   kit.sync(joined)
   return joined
 }
@@ -97,7 +97,7 @@ t.test('while there are members only they commit, under their generation', t => 
   t.equal(kit.commit({ groupId: 'none', generation: 1, memberId }), ErrorCode.ILLEGAL_GENERATION)
   const b = kit.enter()
   t.equal(kit.commit({ memberId, generation, offset: 6 }), 0, 'the old generation commits until it joins the next')
-  const joined = kit.answer('joined', kit.sendJoin({ memberId }))
+  const joined = kit.respond('joined', kit.sendJoin({ memberId }))
   t.equal(kit.commit({ memberId, generation: joined.generation }), ErrorCode.REBALANCE_IN_PROGRESS)
   kit.leave({ memberId, instanceId: null }, { memberId: b.memberId, instanceId: null })
   t.equal(kit.commit({ offset: 7 }), 0)
@@ -215,13 +215,13 @@ t.test('nothing expires while a group rebalances, or while nobody knows what its
       protocolType: protocol.protocolType,
       protocols: [{ name: 'range', metadata: protocol.metadata }]
     })
-    kit.sync(kit.answer('joined', joining))
+    kit.sync(kit.respond('joined', joining))
     kit.advance(2_000_000)
     t.same([kit.state(), ...kit.committed()], ['Stable', 't-0=5'], protocol.protocolType)
   }
   const kit = old()
   const protocols = [{ name: 'range', metadata: consumerMetadata('read') }]
-  const joined = kit.answer('joined', kit.enter({ ...slow, protocols }).joining)
+  const joined = kit.respond('joined', kit.enter({ ...slow, protocols }).joining)
   kit.advance(2_000_000)
   t.same([kit.state(), ...kit.committed()], ['CompletingRebalance', 't-0=5'])
   kit.sync(joined)
@@ -275,7 +275,7 @@ t.test('a member whose metadata nobody understands may read anything', t => {
   const kit = new GroupKit()
   kit.commit()
   const { joining } = kit.enter({ protocols: [{ name: 'range', metadata: Uint8Array.of(0, 1, 0, 0, 0, 9, 0, 200) }] })
-  kit.sync(kit.answer('joined', joining))
+  kit.sync(kit.respond('joined', joining))
   const { topics } = kit.ask('offsets-deleted', {
     kind: 'offset-delete',
     groupId: 'g',

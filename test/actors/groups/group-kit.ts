@@ -1,7 +1,7 @@
 /** A group coordinator on one thread with virtual time: messages go in, answers and timers come out, nothing waits. */
 import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../src/actors/groups/group-config.ts'
 import type { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'
 import { groupsInMemory } from '../../../src/actors/groups/groups-in-memory.ts'
@@ -16,9 +16,9 @@ import type {
 } from '../../../src/actors/groups/messages.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'
 import type { JoinTransaction, TransactionJoined } from '../../../src/actors/transactions/messages.ts'
-import type { Message, Outbox, Question, Reply } from '../../../src/runtime/actor.ts'
+import type { Message, Outbox, RequestBody, Reply } from '../../../src/runtime/actor.ts'
 
-const asker = 7 as ActorId
+const requester = 7 as ActorId
 const controller = 8 as ActorId
 /** Where the groups of a kit are kept, unless they are in memory. */
 export const place = { topicId: 'offsets' as TopicId, partition: 3 as PartitionIndex, network: 9 as ActorId }
@@ -30,22 +30,22 @@ export class GroupKit {
   coordinator: GroupCoordinator
   now = 1000
   /** Answers by correlation; a second one to the same request throws. */
-  readonly answers = new Map<number, GroupReply>()
+  readonly replies = new Map<number, GroupReply>()
   readonly timers = new Map<number, { dueMs: number, message: Message }>()
   /** Topics that the controller was asked about last. */
   checked: readonly TopicId[] = []
   /** Topics whose names the controller was asked for, and has not told yet. */
   #unnamed: readonly TopicId[] = []
   /** Correlations that were used. */
-  asked = 0
+  requested = 0
   /** Questions to coordinators of transactions that are not answered yet, by correlation. */
-  readonly questions = new Map<number, Question<JoinTransaction>>()
+  readonly requests = new Map<number, RequestBody<JoinTransaction>>()
   /** Questions for the outcome of a transaction, to each of the coordinators. */
   searches: number[] = []
   /** True: messages are MessagePack on their way, as between threads; else they are plain calls. */
   acrossThreads = false
   #timerId = 0
-  #questionCount = 0
+  #requestCount = 0
   readonly outbox: Outbox
 
   constructor (
@@ -54,7 +54,7 @@ export class GroupKit {
   ) {
     this.coordinator = make({
       controller,
-      chance: seededChance(1),
+      random: seededRandom(1),
       wallMs: now => 1e12 + now,
       config: { initialRebalanceDelayMs: 0, ...config }
     })
@@ -67,18 +67,18 @@ export class GroupKit {
           return
         }
         const reply = this.#carry(message as GroupReply)
-        if (to !== asker || this.answers.has(reply.correlation)) throw new Error('an answer that nobody asked for')
-        this.answers.set(reply.correlation, reply)
+        if (to !== requester || this.replies.has(reply.correlation)) throw new Error('an answer that nobody asked for')
+        this.replies.set(reply.correlation, reply)
       },
-      ask: (to, asked: Message) => {
-        const { question } = asked as AskLeader
+      ask: (to, requested: Message) => {
+        const { body } = requested as AskLeader
         // Those of clients begin at 1.
-        const correlation = -(++this.#questionCount)
-        if (to !== place.network || !['join-transaction', 'find-outcome'].includes(question.kind)) {
+        const correlation = -(++this.#requestCount)
+        if (to !== place.network || !['join-transaction', 'find-outcome'].includes(body.kind)) {
           throw new Error('a question to nobody')
         }
-        if (question.kind === 'find-outcome') this.searches.push(correlation)
-        else this.questions.set(correlation, question as Message as Question<JoinTransaction>)
+        if (body.kind === 'find-outcome') this.searches.push(correlation)
+        else this.requests.set(correlation, body as Message as RequestBody<JoinTransaction>)
         return correlation
       },
       timer: (delayMs, message) => {
@@ -99,8 +99,8 @@ export class GroupKit {
 
   /** Sends a request and returns its correlation. */
   send (fields: Fields<GroupRequest>): number {
-    const correlation = ++this.asked
-    this.deliver(this.#carry({ ...fields, replyTo: asker, correlation } as GroupRequest))
+    const correlation = ++this.requested
+    this.deliver(this.#carry({ ...fields, replyTo: requester, correlation } as GroupRequest))
     return correlation
   }
 
@@ -117,30 +117,30 @@ export class GroupKit {
 
   /** Answers the oldest question to a coordinator of transactions. */
   reply (reply: Partial<Omit<TransactionJoined, 'kind'>> & { readonly kind?: string } = {}): void {
-    const [correlation] = this.questions.keys().take(1)
+    const [correlation] = this.requests.keys().take(1)
     if (correlation === undefined) throw new Error('nothing was asked')
-    this.questions.delete(correlation)
+    this.requests.delete(correlation)
     this.hear({ kind: 'transaction-joined', errorCode: 0, number: 1, missing: [], ...reply, correlation } as Reply)
   }
 
   hear (reply: Reply): void {
-    this.coordinator.answered(reply, this.outbox, this.now)
+    this.coordinator.onReply(reply, this.outbox, this.now)
   }
 
   /** Sends a request that is answered at once, and returns the answer. */
   ask<K extends GroupReply['kind']> (kind: K, fields: Fields<GroupRequest>): ReplyOf<K> {
-    return this.answer(kind, this.send(fields))
+    return this.respond(kind, this.send(fields))
   }
 
-  answer<K extends GroupReply['kind']> (kind: K, correlation: number): ReplyOf<K> {
-    const answer = this.answers.get(correlation)
-    if (answer === undefined) throw new Error(`request ${correlation} waits for its answer`)
-    if (answer.kind !== kind) throw new Error(`${answer.kind} where ${kind} was expected`)
-    return answer as ReplyOf<K>
+  respond<K extends GroupReply['kind']> (kind: K, correlation: number): ReplyOf<K> {
+    const reply = this.replies.get(correlation)
+    if (reply === undefined) throw new Error(`request ${correlation} waits for its answer`)
+    if (reply.kind !== kind) throw new Error(`${reply.kind} where ${kind} was expected`)
+    return reply as ReplyOf<K>
   }
 
   waits (correlation: number): boolean {
-    return !this.answers.has(correlation)
+    return !this.replies.has(correlation)
   }
 
   /** Moves time on; timers fire in their order, each at its moment. */

@@ -4,7 +4,7 @@ import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../../src/actors/groups/group-entry.ts'
 import { GroupTable } from '../../../src/actors/groups/group-table.ts'
@@ -23,7 +23,7 @@ const topic = 't' as TopicId
 class Shard {
   readonly leads = new Set<number>()
   /** Why logs took nothing, as operators are told. */
-  readonly refusals: string[] = []
+  readonly rejections: string[] = []
   #correlation = 0
   readonly cluster: Cluster<State>
 
@@ -40,7 +40,7 @@ class Shard {
           table: host.machine,
           decisions: host,
           controller: controllerId,
-          chance: seededChance(node.member),
+          random: seededRandom(node.member),
           wallMs: now => 1e12 + now,
           config: { initialRebalanceDelayMs: 0 }
         }),
@@ -52,7 +52,7 @@ class Shard {
             if (leads) this.leads.add(node.member)
             else this.leads.delete(node.member)
           },
-          refusing: reason => this.refusals.push(reason),
+          rejecting: reason => this.rejections.push(reason),
           accepting: () => {}
         }
       })
@@ -65,10 +65,10 @@ class Shard {
     return correlation
   }
 
-  answer (node: Node<State>, correlation: number): any {
-    const answers = node.answers.filter(answer => answer.correlation === correlation)
-    if (answers.length > 1) throw new Error('answered twice')
-    return answers[0]
+  respond (node: Node<State>, correlation: number): any {
+    const replies = node.replies.filter(reply => reply.correlation === correlation)
+    if (replies.length > 1) throw new Error('answered twice')
+    return replies[0]
   }
 
   /** Asks whoever leads until one of them answers, as clients do. */
@@ -77,11 +77,11 @@ class Shard {
       const node = await this.cluster.elected()
       const correlation = this.ask(node, message)
       await this.cluster.until(
-        () => this.answer(node, correlation) !== undefined,
+        () => this.respond(node, correlation) !== undefined,
         `an answer to ${JSON.stringify(message)}`
       )
-      const answer = this.answer(node, correlation)
-      if (answer.kind !== 'undeliverable') return answer
+      const reply = this.respond(node, correlation)
+      if (reply.kind !== 'undeliverable') return reply
     }
     throw new Error('nobody coordinates')
   }
@@ -155,11 +155,11 @@ t.test('a leader that is cut off answers nothing more, and the group goes on at 
   for (let offset = 7; offset < 20; offset++) await shard.call(shard.commit(joined, offset))
   cluster.links.apart.clear()
   await cluster.even()
-  t.same([...late, joining].map(correlation => shard.answer(first, correlation).kind), Array(3).fill('undeliverable'))
+  t.same([...late, joining].map(correlation => shard.respond(first, correlation).kind), Array(3).fill('undeliverable'))
   t.equal(await shard.committed(), 19)
   t.equal(shard.tables.size, 1)
   t.same([...shard.leads], [cluster.leader!.member])
-  t.same(shard.refusals, [], 'that the old leader gives up what was not committed is no failure')
+  t.same(shard.rejections, [], 'that the old leader gives up what was not committed is no failure')
   t.same(cluster.crashes, [])
   await cluster.close()
 })
@@ -199,8 +199,8 @@ t.test('what is asked of ordinary partitions is refused, but for its size', asyn
   const leader = await shard.cluster.elected()
   const ask = async (message: object): Promise<Message & { errorCode: number, bytes: number }> => {
     const correlation = shard.ask(leader, message)
-    await shard.cluster.until(() => shard.answer(leader, correlation) !== undefined, 'an answer')
-    return shard.answer(leader, correlation)
+    await shard.cluster.until(() => shard.respond(leader, correlation) !== undefined, 'an answer')
+    return shard.respond(leader, correlation)
   }
   for (const kind of ['append', 'fetch', 'list-offset', 'epoch-end', 'delete-records', 'describe-producers']) {
     t.equal((await ask({ kind })).errorCode, ErrorCode.TOPIC_AUTHORIZATION_FAILED, kind)
@@ -209,6 +209,6 @@ t.test('what is asked of ordinary partitions is refused, but for its size', asyn
   const follower = shard.cluster.followers[0]!
   const correlation = shard.ask(follower, joinFields())
   await shard.cluster.run(10)
-  t.match(shard.answer(follower, correlation), { kind: 'undeliverable', reason: 'restarting' })
+  t.match(shard.respond(follower, correlation), { kind: 'undeliverable', reason: 'restarting' })
   await shard.cluster.close()
 })

@@ -186,13 +186,13 @@ t.test('of all that was committed for a partition the last counts, when its tran
       if (JSON.stringify(committed.toSorted()) !== JSON.stringify(model.committed)) {
         throw new Error(`${committed.join()} and not ${model.committed.join()}`)
       }
-      const pending = table.pending.save()[1].flatMap(([id, offsets]) =>
+      const staged = table.staged.save()[1].flatMap(([id, offsets]) =>
         offsets.map(([producerId, topic, [partition]]) => `${id} ${topic}-${partition} of ${producerId}`)
       )
-      if (JSON.stringify(pending.toSorted()) !== JSON.stringify(model.pending)) {
-        throw new Error(`${pending.join()} are pending, and not ${model.pending.join()}`)
+      if (JSON.stringify(staged.toSorted()) !== JSON.stringify(model.staged)) {
+        throw new Error(`${staged.join()} are pending, and not ${model.staged.join()}`)
       }
-      if (table.usage.committedPartitions !== committed.length + pending.length) throw new Error('miscounted')
+      if (table.usage.committedPartitions !== committed.length + staged.length) throw new Error('miscounted')
     }
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RINGMQ_TEST_RUNS ?? 400) }))
@@ -217,7 +217,7 @@ t.test('snapshots have the older form until the first transaction, and both form
     number: 1,
     topics: [['t' as TopicId, [[0, 9, 1, '']]]]
   })
-  t.notOk(next.pending.has('g'), 'what comes behind its own marker is void')
+  t.notOk(next.staged.has('g'), 'what comes behind its own marker is void')
   t.ok([table, later].every(({ form }) => table.forms.includes(form)))
   t.end()
 })
@@ -226,7 +226,7 @@ t.test('ended transactions are forgotten after a week, also those of a snapshot 
   const day = 24 * 3_600_000
   const table = new GroupTable()
   table.restore([[], [[], [], [[1, 5]]]])
-  const known = (): number[] => [1, 2, 3, 4].filter(producerId => table.pending.hasEnded(producerId, 5))
+  const known = (): number[] => [1, 2, 3, 4].filter(producerId => table.staged.hasEnded(producerId, 5))
   const end = (producerId: number, days: number): void =>
     table.apply({ kind: 'offsets-ended', producerId, number: 5, isCommit: true, at: days * day })
   end(2, 100)

@@ -4,7 +4,7 @@ import { GroupsInMemory, groupsInMemory } from '../../../src/actors/groups/group
 import type { Joined, OffsetCommit, OffsetsFetched } from '../../../src/actors/groups/messages.ts'
 import { groupPartition } from '../../../src/base/domain/group-partition.ts'
 import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import type { Message } from '../../../src/runtime/actor.ts'
 import { ActorKit, type KitOutbox } from '../../runtime/kit.ts'
 
@@ -17,7 +17,7 @@ const options = {
   warn: (fields: object) => {
     notes.push(fields)
   },
-  chance: seededChance(1),
+  random: seededRandom(1),
   wallMs: (now: number) => 1e12 + now
 }
 const topics = (offset: number, partitions = 1): OffsetCommit['topics'] =>
@@ -70,13 +70,13 @@ t.test("each group's offsets are committed in its partition; who waits, or comes
   /** @param isLost  whether the answer never comes */
   const carry = (out: KitOutbox, isLost: (groupId: string) => boolean = () => false): void => {
     done.push(...out.toldTo(controller))
-    for (const { to, message } of out.asked) {
+    for (const { to, message } of out.requested) {
       const { correlation, groupId } = message as OffsetCommit
       t.equal(to, 10 + groupPartition(groupId, 3))
-      const [answer] = partitions.get(to)!.feed(message).told
+      const [reply] = partitions.get(to)!.feed(message).told
       carry(
         kit.feed(
-          isLost(groupId) ? { kind: 'undeliverable', correlation, reason: 'expired' } as Message : answer!.message
+          isLost(groupId) ? { kind: 'undeliverable', correlation, reason: 'expired' } as Message : reply!.message
         ),
         isLost
       )
@@ -84,23 +84,23 @@ t.test("each group's offsets are committed in its partition; who waits, or comes
   }
   const first = kit.feed(handOver)
   t.match(first.toldTo(client), [{ kind: 'undeliverable', correlation: 2 }])
-  t.equal(first.asked.length, 100)
-  t.same(kit.feed(handOver).asked, [], 'no more at a time')
+  t.equal(first.requested.length, 100)
+  t.same(kit.feed(handOver).requested, [], 'no more at a time')
   carry(first, groupId => groupId === 'group-5')
   t.match(kit.feed(commit('group-1', 77)).toldTo(client), [{ kind: 'undeliverable', correlation: 1, reason: 'moved' }])
   t.same(done, [])
   const last = kit.feed(handOver)
-  t.ok(last.asked.length > 0)
+  t.ok(last.requested.length > 0)
   carry(last)
   t.match(done, [{ kind: 'groups-handed-over', correlation: 9 }])
   for (const [index, groupId] of groups.entries()) {
-    const [answer] = partitions.get(to[groupPartition(groupId, 3)]!)!.feed({
+    const [reply] = partitions.get(to[groupPartition(groupId, 3)]!)!.feed({
       kind: 'offset-fetch',
       replyTo: client,
       correlation: 1,
       groups: [{ groupId, topics: null, isPartial: false }]
     }).told
-    const [{ topics: fetched }] = (answer!.message as OffsetsFetched).groups as [OffsetsFetched['groups'][number]]
+    const [{ topics: fetched }] = (reply!.message as OffsetsFetched).groups as [OffsetsFetched['groups'][number]]
     t.strictSame(
       fetched.toSorted((a, b) => a.id < b.id ? -1 : 1),
       topics(index, index === 7 ? 2500 : 1).map(({ id, partitions }) => ({
@@ -115,14 +115,14 @@ t.test('what a partition refuses is kept, and tried again when the controller as
   const kit = new ActorKit(new GroupsInMemory(options))
   kit.feed(commit('large', 7, 100))
   kit.feed(commit('small', 8))
-  const refusing = new ActorKit<any>(groupsInMemory({ ...options, config: { bytesMax: 3000 } }))
+  const rejecting = new ActorKit<any>(groupsInMemory({ ...options, config: { bytesMax: 3000 } }))
   const taking = new ActorKit<any>(groupsInMemory(options))
   const carry = (out: KitOutbox, partition: ActorKit<any>): Message[] => [
     ...out.toldTo(controller),
-    ...out.asked.flatMap(({ message }) => carry(kit.feed(partition.feed(message).told[0]!.message), partition))
+    ...out.requested.flatMap(({ message }) => carry(kit.feed(partition.feed(message).told[0]!.message), partition))
   ]
   notes.length = 0
-  for (let i = 0; i < 3; i++) t.same(carry(kit.feed(handOver), refusing), [])
+  for (let i = 0; i < 3; i++) t.same(carry(kit.feed(handOver), rejecting), [])
   t.match(notes, [{ commits: 2, groups: ['large'] }], 'said once')
   t.match(carry(kit.feed(handOver), taking), [{ kind: 'groups-handed-over' }])
   t.end()
@@ -132,19 +132,19 @@ t.test('what a partition goes on refusing is given up at last', t => {
   const kit = new ActorKit(new GroupsInMemory(options))
   kit.feed(commit('large', 7, 100))
   kit.feed(commit('small', 8))
-  const refusing = new ActorKit<any>(groupsInMemory({ ...options, config: { bytesMax: 3000 } }))
+  const rejecting = new ActorKit<any>(groupsInMemory({ ...options, config: { bytesMax: 3000 } }))
   notes.length = 0
   const carry = (out: KitOutbox): Message[] => [
     ...out.toldTo(controller),
-    ...out.asked.flatMap(({ message }) => carry(kit.feed(refusing.feed(message).told[0]!.message)))
+    ...out.requested.flatMap(({ message }) => carry(kit.feed(rejecting.feed(message).told[0]!.message)))
   ]
-  let asked = 0
-  while (carry(kit.feed(handOver)).length === 0 && asked < 100) asked++
-  t.ok(asked > 5 && asked < 100, `after ${asked} times`)
+  let requested = 0
+  while (carry(kit.feed(handOver)).length === 0 && requested < 100) requested++
+  t.ok(requested > 5 && requested < 100, `after ${requested} times`)
   t.match(notes, [{ commits: 2, groups: ['large'] }, { commits: 2, groups: ['large'] }])
   const again = kit.feed(handOver)
   t.match(again.toldTo(controller), [{ kind: 'groups-handed-over', isLost: false }], 'asked again')
-  t.same(again.asked, [], 'the topic may be open by now, and have newer offsets')
+  t.same(again.requested, [], 'the topic may be open by now, and have newer offsets')
   t.end()
 })
 
@@ -156,7 +156,7 @@ t.test('while their topic cannot be used groups go on in memory; it may be made 
   t.match(kit.feed(commit('g', 2)).toldTo(client), [{ kind: 'offsets-committed' }])
   // One of the partitions is lost on the way.
   notes.length = 0
-  t.equal(kit.feed(handOver).asked.length, 2)
+  t.equal(kit.feed(handOver).requested.length, 2)
   for (let i = 0; i < 2; i++) {
     t.match(kit.feed(cannot).told, [{ to: controller, message: { kind: 'groups-handed-over', isLost: true } }])
   }
@@ -172,7 +172,7 @@ t.test('groups that one partition could not hold stay in memory', t => {
   notes.length = 0
   const kit = new ActorKit(new GroupsInMemory({ ...options, partitionBytesMax: 2000 }))
   for (let i = 0; i < 10; i++) kit.feed(commit(`group-${i}`, 1))
-  for (let i = 0; i < 3; i++) t.same([kit.feed(handOver).asked, kit.feed(handOver).told], [[], []])
+  for (let i = 0; i < 3; i++) t.same([kit.feed(handOver).requested, kit.feed(handOver).told], [[], []])
   t.equal(notes.length, 1)
   t.match(kit.feed(commit('group-1', 2)).toldTo(client), [{ kind: 'offsets-committed' }])
   kit.feed(
@@ -183,7 +183,7 @@ t.test('groups that one partition could not hold stay in memory', t => {
       groupIds: Array.from({ length: 9 }, (_, index) => `group-${index}`)
     } as Message
   )
-  t.equal(kit.feed(handOver).asked.length, 2)
+  t.equal(kit.feed(handOver).requested.length, 2)
   t.end()
 })
 
@@ -206,7 +206,7 @@ t.test('members go on in the partition as they are, when it has their offsets', 
   const moves: Message[] = []
   const carry = (out: KitOutbox): Message[] => [
     ...out.toldTo(controller),
-    ...out.asked.flatMap(({ message }) => {
+    ...out.requested.flatMap(({ message }) => {
       moves.push(message)
       return carry(kit.feed(partition.feed(message).told[0]!.message))
     })

@@ -56,7 +56,7 @@ class World<Kit extends GroupKit> {
   /** Generation → who assigned. */
   readonly assigners = new Map<number, Set<string>>()
   /** What to do with the answer to a request. */
-  readonly #asked = new Map<number, (answer: GroupReply) => void>()
+  readonly #requested = new Map<number, (reply: GroupReply) => void>()
   #seen = 0
   #committing = 0
   /** The newest offset whose commit was acknowledged. */
@@ -78,7 +78,7 @@ class World<Kit extends GroupKit> {
       case 'change': {
         if (action === 'change') client.metadata = `m${amount}`
         if (action === 'join-anew') client.memberId = ''
-        this.#asked.set(
+        this.#requested.set(
           kit.sendJoin({
             memberId: client.memberId,
             instanceId,
@@ -89,8 +89,8 @@ class World<Kit extends GroupKit> {
               { name: `own-${amount % 3}`, metadata: bytes('x') }
             ]
           }),
-          answer => {
-            if (answer.kind === 'joined') this.#joined(client, answer)
+          reply => {
+            if (reply.kind === 'joined') this.#joined(client, reply)
           }
         )
         break
@@ -103,8 +103,8 @@ class World<Kit extends GroupKit> {
             { memberId: to }
           ) => [to, `${joined.generation} ${joined.memberId} ${to}`])
         )
-        this.#asked.set(kit.sync(joined, all, { instanceId: instanceId! }), answer => {
-          if (answer.kind === 'synced') this.#synced(joined.generation, answer)
+        this.#requested.set(kit.sync(joined, all, { instanceId: instanceId! }), reply => {
+          if (reply.kind === 'synced') this.#synced(joined.generation, reply)
         })
         break
       }
@@ -113,7 +113,7 @@ class World<Kit extends GroupKit> {
         break
       case 'commit': {
         const offset = ++this.#committing
-        this.#asked.set(
+        this.#requested.set(
           kit.send({
             kind: 'offset-commit',
             groupId: 'g',
@@ -122,8 +122,8 @@ class World<Kit extends GroupKit> {
             instanceId: null,
             topics: [{ id: topic, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
           }),
-          answer => {
-            if (answer.kind === 'offsets-committed' && answer.errorCodes[0] === 0) this.#committed = offset
+          reply => {
+            if (reply.kind === 'offsets-committed' && reply.errorCodes[0] === 0) this.#committed = offset
           }
         )
         break
@@ -140,14 +140,14 @@ class World<Kit extends GroupKit> {
       default:
         if (kit instanceof LogKit) runLog(kit, action, amount)
     }
-    this.look()
+    this.check()
   }
 
   /** Takes in the new answers in the order in which they came, and checks them. */
-  look (): void {
-    const answers = [...this.kit.answers.entries().drop(this.#seen)]
-    this.#seen += answers.length
-    for (const [correlation, answer] of answers) this.#asked.get(correlation)?.(answer)
+  check (): void {
+    const replies = [...this.kit.replies.entries().drop(this.#seen)]
+    this.#seen += replies.length
+    for (const [correlation, reply] of replies) this.#requested.get(correlation)?.(reply)
     for (const [generation, assigners] of this.assigners) {
       if (assigners.size > 1) throw new Error('two members assigned')
       for (const assigner of assigners) {
@@ -177,8 +177,8 @@ class World<Kit extends GroupKit> {
   /** Everybody goes away: then nothing may wait, and nothing may be kept but the offsets. */
   end (): void {
     this.kit.advance(1_000_000)
-    this.look()
-    for (let correlation = 1; correlation <= this.kit.asked; correlation++) {
+    this.check()
+    for (let correlation = 1; correlation <= this.kit.requested; correlation++) {
       if (this.kit.waits(correlation)) throw new Error('a request was never answered')
     }
     const state = this.kit.state()
@@ -244,25 +244,25 @@ t.test('clients that behave reach a stable generation with everybody in it', t =
       const world = new World(new GroupKit({ ...config, initialRebalanceDelayMs: delayMs }))
       for (const each of steps) world.run(each)
       world.kit.advance(1_000_000)
-      world.look()
+      world.check()
       const members = Array.from({ length: count }, () => world.kit.enter())
       let joins = members.map(({ joining }) => joining)
       for (let round = 0; round < 8; round++) {
         world.kit.advance(1_000)
         joins = joins.map((joining, index) => {
           if (world.kit.waits(joining)) return joining
-          const joined = world.kit.answer('joined', joining)
+          const joined = world.kit.respond('joined', joining)
           return world.kit.heartbeat(joined) === 0
             ? joining
             : world.kit.sendJoin({ memberId: members[index]!.memberId })
         })
       }
-      const joined = joins.map(joining => world.kit.answer('joined', joining))
+      const joined = joins.map(joining => world.kit.respond('joined', joining))
       const followers = joined.filter(({ leader, memberId }) => leader !== memberId).map(each => world.kit.sync(each))
       const leader = joined.find(({ leader, memberId }) => leader === memberId)!
       world.kit.sync(leader, Object.fromEntries(leader.members.map(({ memberId }) => [memberId, memberId])))
       for (const sync of followers) {
-        if (world.kit.answer('synced', sync).errorCode !== 0) throw new Error('a follower was refused')
+        if (world.kit.respond('synced', sync).errorCode !== 0) throw new Error('a follower was refused')
       }
       if (world.kit.state() !== 'Stable' || leader.members.length !== count) throw new Error('not everybody came in')
     }

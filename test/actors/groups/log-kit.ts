@@ -50,7 +50,7 @@ export class LogKit extends GroupKit {
     const { log } = this
     const lost = log.lose(this.outbox)
     this.coordinator.deposed(this.outbox)
-    this.questions.clear()
+    this.requests.clear()
     log.succeed(lost.slice(0, kept))
     this.coordinator = new GroupCoordinator({ ...this.#options, inheritedAtMs, table: log.table, decisions: log })
     this.coordinator.led(this.outbox, this.now)
@@ -59,6 +59,6 @@ export class LogKit extends GroupKit {
 
   /** The request went to a coordinator that could not answer it. */
   isSentOn (correlation: number): boolean {
-    return (this.answers.get(correlation)?.kind as string) === 'undeliverable'
+    return (this.replies.get(correlation)?.kind as string) === 'undeliverable'
   }
 }

@@ -67,11 +67,9 @@ export class OffsetsModel {
   }
 
   /** The same of what waits for a transaction and may still count, without the offset: the newest of each producer. */
-  get pending (): string[] {
-    const pending = this.#said.filter((said, index) =>
-      said.state === 'pending' && index > this.#lastCommitted(said.key)
-    )
-    return [...new Set(pending.map(({ key, transaction }) => `${key} of ${transaction!.producerId}`))].toSorted()
+  get staged (): string[] {
+    const staged = this.#said.filter((said, index) => said.state === 'pending' && index > this.#lastCommitted(said.key))
+    return [...new Set(staged.map(({ key, transaction }) => `${key} of ${transaction!.producerId}`))].toSorted()
   }
 
   #say (

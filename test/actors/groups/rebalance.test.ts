@@ -7,8 +7,8 @@ function pair (kit = new GroupKit()) {
   const a = kit.enter()
   const b = kit.enter()
   const a2 = kit.sendJoin({ memberId: a.memberId })
-  const joinedA = kit.answer('joined', a2)
-  const joinedB = kit.answer('joined', b.joining)
+  const joinedA = kit.respond('joined', a2)
+  const joinedB = kit.respond('joined', b.joining)
   const syncB = kit.sync(joinedB)
   const syncA = kit.sync(joinedA, { [a.memberId]: 'for a', [b.memberId]: 'for b' })
   return { kit, a: a.memberId, b: b.memberId, joinedA, joinedB, syncA, syncB }
@@ -20,7 +20,7 @@ t.test('a newcomer is told its id first, then leads a generation of its own', t 
   t.equal(first.errorCode, ErrorCode.MEMBER_ID_REQUIRED)
   t.match(first.memberId, /^client-[0-9a-f]{32}$/)
   t.equal(kit.state(), 'Empty')
-  const joined = kit.answer('joined', kit.sendJoin({ memberId: first.memberId }))
+  const joined = kit.respond('joined', kit.sendJoin({ memberId: first.memberId }))
   t.match(joined, {
     errorCode: 0,
     generation: 1,
@@ -32,7 +32,7 @@ t.test('a newcomer is told its id first, then leads a generation of its own', t 
   })
   t.same(joined.members.map(member => [member.memberId, text(member.metadata)]), [[first.memberId, 'm']])
   t.equal(kit.state(), 'CompletingRebalance')
-  const synced = kit.answer('synced', kit.sync(joined, { [first.memberId]: 'all' }))
+  const synced = kit.respond('synced', kit.sync(joined, { [first.memberId]: 'all' }))
   t.match(synced, { errorCode: 0, protocolName: 'range', protocolType: 'consumer' })
   t.equal(text(synced.assignment), 'all')
   t.equal(kit.state(), 'Stable')
@@ -41,9 +41,9 @@ t.test('a newcomer is told its id first, then leads a generation of its own', t 
 
 t.test('old clients and static members join at the first request', t => {
   const kit = new GroupKit()
-  t.equal(kit.answer('joined', kit.sendJoin({ memberIdRequired: false })).generation, 1)
+  t.equal(kit.respond('joined', kit.sendJoin({ memberIdRequired: false })).generation, 1)
   const other = new GroupKit()
-  const joined = other.answer('joined', other.sendJoin({ instanceId: 'i' }))
+  const joined = other.respond('joined', other.sendJoin({ instanceId: 'i' }))
   t.equal(joined.generation, 1)
   t.match(joined.memberId, /^i-/)
   t.end()
@@ -52,15 +52,15 @@ t.test('old clients and static members join at the first request', t => {
 t.test('a second member starts a rebalance that waits for the first', t => {
   const kit = new GroupKit()
   const a = kit.enter()
-  const first = kit.answer('joined', a.joining)
+  const first = kit.respond('joined', a.joining)
   kit.sync(first, { [a.memberId]: 'all' })
   const b = kit.enter()
   t.ok(kit.waits(b.joining))
   t.equal(kit.state(), 'PreparingRebalance')
   t.equal(kit.heartbeat(first), ErrorCode.REBALANCE_IN_PROGRESS)
   const again = kit.sendJoin({ memberId: a.memberId })
-  const joinedA = kit.answer('joined', again)
-  const joinedB = kit.answer('joined', b.joining)
+  const joinedA = kit.respond('joined', again)
+  const joinedB = kit.respond('joined', b.joining)
   t.equal(joinedA.generation, 2)
   t.equal(joinedB.generation, 2)
   t.equal(joinedA.leader, a.memberId)
@@ -69,8 +69,8 @@ t.test('a second member starts a rebalance that waits for the first', t => {
   const syncB = kit.sync(joinedB)
   t.ok(kit.waits(syncB), 'a follower waits for the assignment')
   const syncA = kit.sync(joinedA, { [a.memberId]: 'for a', [b.memberId]: 'for b', stranger: 'x' })
-  t.equal(text(kit.answer('synced', syncA).assignment), 'for a')
-  t.equal(text(kit.answer('synced', syncB).assignment), 'for b')
+  t.equal(text(kit.respond('synced', syncA).assignment), 'for a')
+  t.equal(text(kit.respond('synced', syncB).assignment), 'for b')
   t.equal(kit.heartbeat(first), ErrorCode.ILLEGAL_GENERATION)
   t.equal(kit.heartbeat(joinedA), ErrorCode.NONE)
   t.end()
@@ -86,8 +86,8 @@ t.test('the first members of a group are gathered for a while', t => {
   kit.advance(60)
   t.ok(kit.waits(a.joining))
   kit.advance(20)
-  t.equal(kit.answer('joined', a.joining).generation, 1)
-  t.equal(kit.answer('joined', b.joining).generation, 1)
+  t.equal(kit.respond('joined', a.joining).generation, 1)
+  t.equal(kit.respond('joined', b.joining).generation, 1)
   t.end()
 })
 
@@ -111,7 +111,7 @@ t.test('a member that does not come again is removed when the rebalance timeout 
     kit.advance(5000)
     kit.heartbeat(joinedB)
   }
-  t.match(kit.answer('joined', c.joining), { errorCode: 0, generation: joinedB.generation + 1 })
+  t.match(kit.respond('joined', c.joining), { errorCode: 0, generation: joinedB.generation + 1 })
   t.same(describeMembers(kit).map(({ memberId }) => memberId), [a, c.memberId])
   t.end()
 })
@@ -124,7 +124,7 @@ t.test('the member that has been there longest leads on when the leader goes', t
   const { kit, a, b, joinedB } = pair()
   t.same(kit.leave({ memberId: a, instanceId: null }), [0])
   t.equal(kit.heartbeat(joinedB), ErrorCode.REBALANCE_IN_PROGRESS)
-  const joined = kit.answer('joined', kit.sendJoin({ memberId: b }))
+  const joined = kit.respond('joined', kit.sendJoin({ memberId: b }))
   t.match(joined, { leader: b, generation: joinedB.generation + 1 })
   t.equal(kit.heartbeat({ memberId: a, generation: joined.generation }), ErrorCode.UNKNOWN_MEMBER_ID)
   t.end()
@@ -136,7 +136,7 @@ t.test('a leader that does not come again loses the lead', t => {
   kit.heartbeat(joinedB)
   kit.advance(1_001)
   t.equal(kit.heartbeat(joinedB), ErrorCode.REBALANCE_IN_PROGRESS)
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: b })), { leader: b })
+  t.match(kit.respond('joined', kit.sendJoin({ memberId: b })), { leader: b })
   t.notOk(describeMembers(kit).some(({ memberId }) => memberId === a))
   t.end()
 })
@@ -145,16 +145,16 @@ t.test('a leader that never assigns frees the others after the rebalance timeout
   const kit = new GroupKit()
   const a = kit.enter()
   const b = kit.enter()
-  const joinedA = kit.answer('joined', kit.sendJoin({ memberId: a.memberId }))
-  const waiting = kit.sync(kit.answer('joined', b.joining))
+  const joinedA = kit.respond('joined', kit.sendJoin({ memberId: a.memberId }))
+  const waiting = kit.sync(kit.respond('joined', b.joining))
   for (let i = 0; i < 12; i++) {
     t.ok(kit.waits(waiting))
     kit.advance(5_000)
     kit.heartbeat(joinedA)
   }
-  t.equal(kit.answer('synced', waiting).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
+  t.equal(kit.respond('synced', waiting).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
   t.equal(kit.heartbeat(joinedA), ErrorCode.UNKNOWN_MEMBER_ID)
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: b.memberId })), { leader: b.memberId, errorCode: 0 })
+  t.match(kit.respond('joined', kit.sendJoin({ memberId: b.memberId })), { leader: b.memberId, errorCode: 0 })
   t.end()
 })
 
@@ -175,29 +175,29 @@ t.test('a session ends without heartbeats, and goes on with them or with commits
 t.test('a member that waits for an answer keeps its session', t => {
   const kit = new GroupKit()
   const a = kit.enter()
-  const first = kit.answer('joined', a.joining)
+  const first = kit.respond('joined', a.joining)
   kit.sync(first)
   const b = kit.enter()
   kit.advance(9_999)
   kit.heartbeat(first)
   kit.advance(9_999)
   t.ok(kit.waits(b.joining))
-  t.equal(kit.answer('joined', kit.sendJoin({ memberId: a.memberId })).generation, 2)
-  t.equal(kit.answer('joined', b.joining).errorCode, 0)
+  t.equal(kit.respond('joined', kit.sendJoin({ memberId: a.memberId })).generation, 2)
+  t.equal(kit.respond('joined', b.joining).errorCode, 0)
   t.end()
 })
 
 t.test('a newcomer whose first join waits too long is removed and told so', t => {
   const kit = new GroupKit({ newMemberJoinTimeoutMs: 20_000 })
   const a = kit.enter({ rebalanceTimeoutMs: 600_000 })
-  const first = kit.answer('joined', a.joining)
+  const first = kit.respond('joined', a.joining)
   kit.sync(first)
   const b = kit.enter()
   for (let i = 0; i < 4; i++) {
     kit.advance(5_001)
     kit.heartbeat(first)
   }
-  t.match(kit.answer('joined', b.joining), { errorCode: ErrorCode.UNKNOWN_MEMBER_ID, memberId: '' })
+  t.match(kit.respond('joined', b.joining), { errorCode: ErrorCode.UNKNOWN_MEMBER_ID, memberId: '' })
   t.end()
 })
 
@@ -205,7 +205,7 @@ t.test('a newcomer that never comes with its id is forgotten', t => {
   const kit = new GroupKit()
   const { memberId } = kit.ask('joined', joinFields())
   kit.advance(10_001)
-  t.equal(kit.answer('joined', kit.sendJoin({ memberId })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  t.equal(kit.respond('joined', kit.sendJoin({ memberId })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   t.end()
 })
 
@@ -218,7 +218,7 @@ t.test('a rebalance waits for a newcomer that knows its id', t => {
   t.ok(kit.waits(againB))
   kit.advance(1_000)
   const joining = kit.sendJoin({ memberId: c.memberId })
-  t.equal(kit.answer('joined', joining).generation, kit.answer('joined', again).generation)
+  t.equal(kit.respond('joined', joining).generation, kit.respond('joined', again).generation)
   t.end()
 })
 
@@ -229,7 +229,7 @@ t.test('a rebalance does not wait long for a newcomer that does not come with it
   kit.advance(2_999)
   t.same(again.map(joining => kit.waits(joining)), [true, true])
   kit.advance(1)
-  const joined = again.map(joining => kit.answer('joined', joining))
+  const joined = again.map(joining => kit.respond('joined', joining))
   kit.sync(joined[0]!)
   t.equal(kit.state(), 'Stable')
   kit.advance(6_000)
@@ -240,7 +240,7 @@ t.test('a rebalance does not wait long for a newcomer that does not come with it
 
 t.test('a repeated join tells what is known already, unless it says something new', t => {
   const { kit, a, b, joinedB } = pair()
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: b })), {
+  t.match(kit.respond('joined', kit.sendJoin({ memberId: b })), {
     errorCode: 0,
     generation: joinedB.generation,
     members: []
@@ -249,9 +249,9 @@ t.test('a repeated join tells what is known already, unless it says something ne
   const changed = kit.sendJoin({ memberId: b, protocols: [{ name: 'range', metadata: bytes('other') }] })
   t.ok(kit.waits(changed))
   t.equal(kit.state(), 'PreparingRebalance')
-  const joined = kit.answer('joined', kit.sendJoin({ memberId: a }))
+  const joined = kit.respond('joined', kit.sendJoin({ memberId: a }))
   t.same(joined.members.map(member => text(member.metadata)), ['m', 'other'])
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: a })), { generation: joined.generation, members: [{}, {}] })
+  t.match(kit.respond('joined', kit.sendJoin({ memberId: a })), { generation: joined.generation, members: [{}, {}] })
   t.end()
 })
 
@@ -269,9 +269,9 @@ t.test('a join that its client gave up is answered when the next one comes', t =
   const c = kit.enter()
   const givenUp = kit.sendJoin({ memberId: a })
   const again = kit.sendJoin({ memberId: a })
-  t.equal(kit.answer('joined', givenUp).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
+  t.equal(kit.respond('joined', givenUp).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
   kit.sendJoin({ memberId: b })
-  t.equal(kit.answer('joined', again).generation, joinedA.generation + 1)
+  t.equal(kit.respond('joined', again).generation, joinedA.generation + 1)
   t.notOk(kit.waits(c.joining))
   t.end()
 })
@@ -281,11 +281,11 @@ t.test('a new rebalance frees who waits for an assignment', t => {
   const a = kit.enter()
   const b = kit.enter()
   kit.sendJoin({ memberId: a.memberId })
-  const joinedB = kit.answer('joined', b.joining)
+  const joinedB = kit.respond('joined', b.joining)
   const waiting = kit.sync(joinedB)
   kit.leave({ memberId: a.memberId, instanceId: null })
-  t.equal(kit.answer('synced', waiting).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
-  t.equal(kit.answer('synced', kit.sync(joinedB)).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
+  t.equal(kit.respond('synced', waiting).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
+  t.equal(kit.respond('synced', kit.sync(joinedB)).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
   t.end()
 })
 
@@ -296,19 +296,19 @@ t.test('the group takes the protocol that most members like and all understand',
   const b = kit.enter({ protocols: protocols('robin', 'range') })
   const c = kit.enter({ protocols: protocols('range', 'robin') })
   kit.advance(100)
-  const joined = kit.answer('joined', a.joining)
+  const joined = kit.respond('joined', a.joining)
   t.equal(joined.protocolName, 'range')
   t.same(joined.members.map(member => text(member.metadata)), ['range', 'range', 'range'])
   t.notOk(kit.waits(b.joining) || kit.waits(c.joining))
   t.equal(
-    kit.answer('joined', kit.sendJoin({ protocols: protocols('sticky') })).errorCode,
+    kit.respond('joined', kit.sendJoin({ protocols: protocols('sticky') })).errorCode,
     ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   )
   t.equal(
-    kit.answer('joined', kit.sendJoin({ protocolType: 'connect' })).errorCode,
+    kit.respond('joined', kit.sendJoin({ protocolType: 'connect' })).errorCode,
     ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   )
-  t.equal(kit.answer('joined', kit.sendJoin({ protocols: [] })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+  t.equal(kit.respond('joined', kit.sendJoin({ protocols: [] })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   t.end()
 })
 
@@ -347,12 +347,15 @@ t.test('requests that do not fit are refused', t => {
       .errorCode,
     ErrorCode.UNKNOWN_MEMBER_ID
   )
-  t.equal(kit.answer('joined', kit.sendJoin({ memberId: 'x' })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
-  t.equal(kit.answer('joined', kit.sendJoin({ memberId: 'x', groupId: 'none' })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
-  t.equal(kit.answer('joined', kit.sendJoin({ groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
-  t.equal(kit.answer('joined', kit.sendJoin({ sessionTimeoutMs: 5_999 })).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
+  t.equal(kit.respond('joined', kit.sendJoin({ memberId: 'x' })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   t.equal(
-    kit.answer('joined', kit.sendJoin({ sessionTimeoutMs: 1_800_001 })).errorCode,
+    kit.respond('joined', kit.sendJoin({ memberId: 'x', groupId: 'none' })).errorCode,
+    ErrorCode.UNKNOWN_MEMBER_ID
+  )
+  t.equal(kit.respond('joined', kit.sendJoin({ groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
+  t.equal(kit.respond('joined', kit.sendJoin({ sessionTimeoutMs: 5_999 })).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
+  t.equal(
+    kit.respond('joined', kit.sendJoin({ sessionTimeoutMs: 1_800_001 })).errorCode,
     ErrorCode.INVALID_SESSION_TIMEOUT
   )
   t.same(kit.leave({ memberId: 'x', instanceId: null }), [ErrorCode.UNKNOWN_MEMBER_ID])
@@ -387,7 +390,7 @@ t.test('a member that leaves gets answers to what it waits for', t => {
   const { kit, a } = pair()
   const c = kit.enter()
   kit.leave({ memberId: c.memberId, instanceId: null })
-  t.equal(kit.answer('joined', c.joining).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  t.equal(kit.respond('joined', c.joining).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   t.ok(kit.waits(kit.sendJoin({ memberId: a })))
   t.end()
 })
@@ -403,9 +406,9 @@ function subscription (...topics: string[]): Uint8Array {
 t.test('static members', t => {
   t.test('a restarted one goes on in its place, without a rebalance', t => {
     const kit = new GroupKit()
-    const old = kit.answer('joined', kit.sendJoin({ instanceId: 'i' }))
+    const old = kit.respond('joined', kit.sendJoin({ instanceId: 'i' }))
     kit.sync(old, { [old.memberId]: 'all' }, { instanceId: 'i' })
-    const joined = kit.answer('joined', kit.sendJoin({ instanceId: 'i' }))
+    const joined = kit.respond('joined', kit.sendJoin({ instanceId: 'i' }))
     t.match(joined, {
       errorCode: 0,
       generation: 1,
@@ -414,11 +417,11 @@ t.test('static members', t => {
       members: [{ memberId: joined.memberId, instanceId: 'i' }]
     })
     t.not(joined.memberId, old.memberId)
-    t.equal(text(kit.answer('synced', kit.sync(joined, {}, { instanceId: 'i' })).assignment), 'all')
+    t.equal(text(kit.respond('synced', kit.sync(joined, {}, { instanceId: 'i' })).assignment), 'all')
     t.equal(kit.heartbeat(old, 'i'), ErrorCode.FENCED_INSTANCE_ID)
     t.equal(kit.heartbeat(old), ErrorCode.UNKNOWN_MEMBER_ID)
     t.equal(kit.heartbeat(joined, 'i'), 0)
-    const ofOldClient = kit.answer('joined', kit.sendJoin({ instanceId: 'i', canSkipAssignment: false }))
+    const ofOldClient = kit.respond('joined', kit.sendJoin({ instanceId: 'i', canSkipAssignment: false }))
     t.match(
       ofOldClient,
       { leader: joined.memberId, skipAssignment: false, members: [] },
@@ -434,9 +437,9 @@ t.test('static members', t => {
   t.test('one that changes the protocol starts a rebalance', t => {
     const kit = new GroupKit()
     const protocols = (...names: string[]) => names.map(name => ({ name, metadata: bytes(name) }))
-    const old = kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range', 'robin') }))
+    const old = kit.respond('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range', 'robin') }))
     kit.sync(old, {}, { instanceId: 'i' })
-    const joined = kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('robin') }))
+    const joined = kit.respond('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('robin') }))
     t.match(joined, { generation: 2, protocolName: 'robin' })
     t.end()
   })
@@ -445,15 +448,15 @@ t.test('static members', t => {
     const kit = new GroupKit()
     const protocols = (...names: string[]) => names.map(name => ({ name, metadata: bytes(name) }))
     kit.sync(
-      kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })),
+      kit.respond('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })),
       {},
       { instanceId: 'i' }
     )
-    const joined = kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('sticky') }))
+    const joined = kit.respond('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('sticky') }))
     t.match(joined, { errorCode: 0, generation: 2, protocolName: 'sticky' })
     const other = kit.sendJoin({ instanceId: 'j', protocols: protocols('sticky') })
     t.equal(
-      kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })).errorCode,
+      kit.respond('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })).errorCode,
       ErrorCode.INCONSISTENT_GROUP_PROTOCOL
     )
     t.ok(kit.waits(other))
@@ -464,7 +467,7 @@ t.test('static members', t => {
     const { kit } = pair()
     const first = kit.sendJoin({ instanceId: 'i' })
     const second = kit.sendJoin({ instanceId: 'i' })
-    t.equal(kit.answer('joined', first).errorCode, ErrorCode.FENCED_INSTANCE_ID)
+    t.equal(kit.respond('joined', first).errorCode, ErrorCode.FENCED_INSTANCE_ID)
     t.ok(kit.waits(second))
     t.end()
   })
@@ -474,16 +477,16 @@ t.test('static members', t => {
     const s = kit.sendJoin({ instanceId: 'i', sessionTimeoutMs: 100_000, rebalanceTimeoutMs: 20_000 })
     const b = kit.enter({ rebalanceTimeoutMs: 20_000 })
     kit.advance(100)
-    const joined = kit.answer('joined', s)
-    const sync = kit.sync(kit.answer('joined', b.joining))
+    const joined = kit.respond('joined', s)
+    const sync = kit.sync(kit.respond('joined', b.joining))
     kit.sync(joined, {}, { instanceId: 'i' })
-    t.equal(kit.answer('synced', sync).errorCode, 0)
+    t.equal(kit.respond('synced', sync).errorCode, 0)
     const c = kit.enter({ rebalanceTimeoutMs: 20_000 })
     kit.sendJoin({ memberId: b.memberId, rebalanceTimeoutMs: 20_000 })
     kit.advance(19_999)
     t.ok(kit.waits(c.joining))
     kit.advance(1)
-    t.match(kit.answer('joined', c.joining), { generation: 2, leader: b.memberId })
+    t.match(kit.respond('joined', c.joining), { generation: 2, leader: b.memberId })
     t.equal(describeMembers(kit).length, 3)
     t.end()
   })
@@ -494,12 +497,12 @@ t.test('static members', t => {
     const other = { rebalanceTimeoutMs: 20_000, sessionTimeoutMs: 1_000_000 }
     const { memberId, joining } = kit.enter(other)
     kit.advance(20)
-    const joined = kit.answer('joined', away)
-    kit.sync(kit.answer('joined', joining))
+    const joined = kit.respond('joined', away)
+    kit.sync(kit.respond('joined', joining))
     kit.sync(joined, {}, { instanceId: 'i' })
     const again = kit.sendJoin({ ...other, memberId, protocols: [{ name: 'range', metadata: bytes('new') }] })
     kit.advance(20_000)
-    kit.sync(kit.answer('joined', again))
+    kit.sync(kit.respond('joined', again))
     kit.advance(79_999)
     t.equal(kit.state(), 'Stable')
     t.equal(describeMembers(kit).length, 2)
@@ -511,7 +514,7 @@ t.test('static members', t => {
   t.test('one that reads other topics than before gets them by a rebalance', t => {
     const kit = new GroupKit()
     const join = (...topics: string[]) =>
-      kit.answer(
+      kit.respond(
         'joined',
         kit.sendJoin({ instanceId: 'i', protocols: [{ name: 'range', metadata: subscription(...topics) }] })
       )
@@ -523,7 +526,7 @@ t.test('static members', t => {
 
   t.test('an administrator removes one by its instance id', t => {
     const kit = new GroupKit()
-    kit.sync(kit.answer('joined', kit.sendJoin({ instanceId: 'i' })), {}, { instanceId: 'i' })
+    kit.sync(kit.respond('joined', kit.sendJoin({ instanceId: 'i' })), {}, { instanceId: 'i' })
     t.same(kit.leave({ memberId: '', instanceId: 'none' }, { memberId: 'x', instanceId: 'i' }), [
       ErrorCode.UNKNOWN_MEMBER_ID,
       ErrorCode.FENCED_INSTANCE_ID
@@ -540,7 +543,7 @@ t.test('bounds', t => {
     const { kit, b } = pair(new GroupKit({ membersMax: 2 }))
     const c = kit.ask('joined', joinFields())
     t.equal(c.errorCode, ErrorCode.MEMBER_ID_REQUIRED)
-    t.match(kit.answer('joined', kit.sendJoin({ memberId: c.memberId })), {
+    t.match(kit.respond('joined', kit.sendJoin({ memberId: c.memberId })), {
       errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED,
       memberId: ''
     })
@@ -576,7 +579,7 @@ t.test('bounds', t => {
     const { memberId } = joins[2]!
     const joining = kit.sendJoin({ groupId: 'b', memberId })
     kit.advance(200)
-    t.match(kit.answer('joined', joining), { errorCode: 0, memberId }, 'who has its id comes in')
+    t.match(kit.respond('joined', joining), { errorCode: 0, memberId }, 'who has its id comes in')
     kit.advance(600_001)
     t.equal(kit.coordinator.usage.members, 0)
     t.end()
@@ -584,16 +587,16 @@ t.test('bounds', t => {
   t.test('bytes', t => {
     const kit = new GroupKit({ bytesMax: 4_000 })
     const big = [{ name: 'range', metadata: new Uint8Array(5_000) }]
-    t.equal(kit.answer('joined', kit.sendJoin({ protocols: big })).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    t.equal(kit.respond('joined', kit.sendJoin({ protocols: big })).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
     t.equal(kit.coordinator.groupCount, 0)
     const { joining, memberId } = kit.enter()
-    const joined = kit.answer('joined', joining)
+    const joined = kit.respond('joined', joining)
     t.equal(
-      kit.answer('synced', kit.sync(joined, { [memberId]: 'x'.repeat(5_000) })).errorCode,
+      kit.respond('synced', kit.sync(joined, { [memberId]: 'x'.repeat(5_000) })).errorCode,
       ErrorCode.COORDINATOR_NOT_AVAILABLE
     )
     t.equal(kit.state(), 'CompletingRebalance')
-    t.equal(kit.answer('synced', kit.sync(joined, { [memberId]: 'x' })).errorCode, 0)
+    t.equal(kit.respond('synced', kit.sync(joined, { [memberId]: 'x' })).errorCode, 0)
     t.end()
   })
   t.end()
@@ -604,7 +607,7 @@ t.test('what a request lends is copied', t => {
   const metadata = bytes('mine')
   const { memberId, joining } = kit.enter({ protocols: [{ name: 'range', metadata }] })
   metadata.fill(0)
-  const joined = kit.answer('joined', joining)
+  const joined = kit.respond('joined', joining)
   t.equal(text(joined.members[0]!.metadata), 'mine')
   kit.sync(joined, { [memberId]: 'a' })
   const { groups } = kit.ask('groups-described', { kind: 'describe-groups', groupIds: ['g', 'none'] })

@@ -13,7 +13,7 @@ function pair (kit = new LogKit()): { kit: LogKit, a: Joined, b: Joined } {
   const first = kit.enter()
   const second = kit.enter()
   const again = kit.sendJoin({ memberId: first.memberId })
-  const [a, b] = [kit.answer('joined', again), kit.answer('joined', second.joining)]
+  const [a, b] = [kit.respond('joined', again), kit.respond('joined', second.joining)]
   kit.sync(b)
   kit.sync(a, { [a.memberId]: 'for a', [b.memberId]: 'for b' })
   return { kit, a, b }
@@ -35,23 +35,23 @@ t.test('each answer of a rebalance waits until what it tells of is committed', t
   const joining = kit.sendJoin({ memberId })
   t.ok(kit.waits(joining), 'the generation')
   kit.commitAll()
-  const joined = kit.answer('joined', joining)
+  const joined = kit.respond('joined', joining)
   const syncing = kit.sync(joined, { [memberId]: 'all' })
   t.ok(kit.waits(syncing), 'the assignment')
   kit.commitAll()
-  t.equal(text(kit.answer('synced', syncing).assignment), 'all')
+  t.equal(text(kit.respond('synced', syncing).assignment), 'all')
   const committing = kit.send(commitOf(joined, 7))
   t.ok(kit.waits(committing), 'an offset')
   kit.commitAll()
-  t.equal(kit.answer('offsets-committed', committing).errorCodes[0], 0)
+  t.equal(kit.respond('offsets-committed', committing).errorCodes[0], 0)
   const leaving = kit.send({ kind: 'leave-group', groupId: 'g', members: [{ memberId, instanceId: null }] })
   t.ok(kit.waits(leaving), 'the end')
   kit.commitAll()
-  t.equal(kit.answer('left', leaving).errorCode, 0)
+  t.equal(kit.respond('left', leaving).errorCode, 0)
   const deleting = kit.send({ kind: 'delete-groups', groupIds: ['g'] })
   t.ok(kit.waits(deleting), 'the deletion')
   kit.commitAll()
-  t.same(kit.answer('groups-deleted', deleting).groups, [{ groupId: 'g', errorCode: 0 }])
+  t.same(kit.respond('groups-deleted', deleting).groups, [{ groupId: 'g', errorCode: 0 }])
   t.same(kit.log.entries.map(({ kind }) => kind), ['group', 'assigned', 'offsets', 'group', 'gone'])
   t.same(kit.coordinator.usage, { bytes: 0, committedPartitions: 0, members: 0 })
   t.end()
@@ -72,10 +72,10 @@ t.test('what comes for a group while its step waits for the log is handled after
   const other = kit.send(commitOf({ ...a, memberId: '', generation: -1 }, 7))
   t.ok([again, andB, committing, beating, other].every(each => kit.waits(each)))
   kit.commitAll()
-  t.equal(kit.answer('joined', again).generation, a.generation + 1)
-  t.equal(kit.answer('offsets-committed', committing).errorCodes[0], ILLEGAL_GENERATION)
-  t.equal(kit.answer('heartbeat-taken', beating).errorCode, ILLEGAL_GENERATION)
-  t.equal(kit.answer('offsets-committed', other).errorCodes[0], UNKNOWN_MEMBER_ID)
+  t.equal(kit.respond('joined', again).generation, a.generation + 1)
+  t.equal(kit.respond('offsets-committed', committing).errorCodes[0], ILLEGAL_GENERATION)
+  t.equal(kit.respond('heartbeat-taken', beating).errorCode, ILLEGAL_GENERATION)
+  t.equal(kit.respond('offsets-committed', other).errorCodes[0], UNKNOWN_MEMBER_ID)
   t.end()
 })
 
@@ -85,7 +85,7 @@ t.test('so many requests wait, and no more', t => {
   kit.sync(a, { [a.memberId]: 'nothing new' })
   kit.leave({ memberId: a.memberId, instanceId: null })
   const busy = kit.sendJoin({ memberId: a.memberId })
-  t.equal(kit.answer('joined', busy).errorCode, UNKNOWN_MEMBER_ID)
+  t.equal(kit.respond('joined', busy).errorCode, UNKNOWN_MEMBER_ID)
   kit.advance(60_000)
   t.equal(kit.log.pending.length, 1, 'the rebalance ends without anybody')
   const beats = [1, 2, 3].map(() =>
@@ -117,7 +117,7 @@ t.test("time that the log takes is nobody's fault", t => {
   kit.commits = true
   kit.commitAll()
   kit.advance(9_000)
-  t.same(joins.map(joining => kit.heartbeat(kit.answer('joined', joining))), [0, 0])
+  t.same(joins.map(joining => kit.heartbeat(kit.respond('joined', joining))), [0, 0])
   kit.advance(10_001)
   t.equal(kit.state(), 'Empty')
   t.end()
@@ -162,11 +162,11 @@ t.test('4: it dies between the generation and its assignment', t => {
   t.equal(kit.heartbeat({ ...a, generation: a.generation + 1 }), REBALANCE_IN_PROGRESS)
   const again = [a, b].map(({ memberId }) => kit.sendJoin({ memberId }))
   t.same(
-    again.map(joining => kit.answer('joined', joining).generation),
+    again.map(joining => kit.respond('joined', joining).generation),
     [a.generation + 2, a.generation + 2],
     'which is given to nobody else'
   )
-  t.equal(kit.answer('joined', again[0]!).leader, a.memberId)
+  t.equal(kit.respond('joined', again[0]!).leader, a.memberId)
   t.end()
 })
 
@@ -174,13 +174,13 @@ t.test('it dies with the assignment under way: lost, all join again; committed, 
   for (const kept of [0, 1]) {
     const kit = new LogKit()
     const { memberId, joining } = kit.enter()
-    const joined = kit.answer('joined', joining)
+    const joined = kit.respond('joined', joining)
     kit.commits = false
     const syncing = kit.sync(joined, { [memberId]: 'all' })
     kit.takeOver(kept)
     t.ok(kit.isSentOn(syncing))
     kit.commits = true
-    const { errorCode, assignment } = kit.answer('synced', kit.sync(joined))
+    const { errorCode, assignment } = kit.respond('synced', kit.sync(joined))
     t.same([errorCode, text(assignment)], kept === 1 ? [0, 'all'] : [REBALANCE_IN_PROGRESS, ''])
   }
   t.end()
@@ -197,7 +197,7 @@ t.test('5: a member leaves, and the coordinator dies before the next generation:
   t.equal(kit.state(), 'Stable')
   kit.advance(2)
   t.equal(kit.heartbeat(a), REBALANCE_IN_PROGRESS)
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: a.memberId })), {
+  t.match(kit.respond('joined', kit.sendJoin({ memberId: a.memberId })), {
     generation: a.generation + 1,
     members: [{ memberId: a.memberId }]
   })
@@ -261,25 +261,25 @@ t.test('8: a commit waits while its member is removed: it was decided before, an
   t.ok(kit.waits(committing) && kit.waits(leaving))
   kit.commits = true
   kit.commitAll()
-  t.equal(kit.answer('offsets-committed', committing).errorCodes[0], 0)
+  t.equal(kit.respond('offsets-committed', committing).errorCodes[0], 0)
   t.same(kit.committed(), ['t-0=9'])
   t.end()
 })
 
 t.test('a static member has its place after a take-over, also with the id of its newest process', t => {
   const kit = new LogKit()
-  const old = kit.answer('joined', kit.sendJoin({ instanceId: 'i' }))
+  const old = kit.respond('joined', kit.sendJoin({ instanceId: 'i' }))
   kit.sync(old, { [old.memberId]: 'all' }, { instanceId: 'i' })
   kit.commits = false
   const joining = kit.sendJoin({ instanceId: 'i' })
   t.ok(kit.waits(joining))
   kit.commits = true
   kit.commitAll()
-  const joined = kit.answer('joined', joining)
+  const joined = kit.respond('joined', joining)
   kit.takeOver()
   t.equal(kit.heartbeat(old, 'i'), ErrorCode.FENCED_INSTANCE_ID)
   t.equal(kit.heartbeat(joined, 'i'), 0)
-  t.equal(text(kit.answer('synced', kit.sync(joined, {}, { instanceId: 'i' })).assignment), 'all')
+  t.equal(text(kit.respond('synced', kit.sync(joined, {}, { instanceId: 'i' })).assignment), 'all')
   t.end()
 })
 
@@ -312,19 +312,19 @@ t.test('a commit that is under way when its group expires keeps it', t => {
 t.test('a group that grows too large for the log takes nobody more', t => {
   const kit = new LogKit({ entryBytesMax: 4_000 })
   const protocols = [{ name: 'range', metadata: new Uint8Array(1_800) }]
-  const first = kit.answer('joined', kit.sendJoin({ protocols, memberIdRequired: false }))
+  const first = kit.respond('joined', kit.sendJoin({ protocols, memberIdRequired: false }))
   t.equal(first.errorCode, 0)
   t.equal(
-    kit.answer('joined', kit.sendJoin({ protocols, memberIdRequired: false })).errorCode,
+    kit.respond('joined', kit.sendJoin({ protocols, memberIdRequired: false })).errorCode,
     ErrorCode.GROUP_MAX_SIZE_REACHED
   )
   t.equal(
-    kit.answer('joined', kit.sendJoin({ protocols, memberId: first.memberId })).errorCode,
+    kit.respond('joined', kit.sendJoin({ protocols, memberId: first.memberId })).errorCode,
     0,
     'who is in it comes again'
   )
   t.equal(
-    kit.answer('synced', kit.sync(first, { [first.memberId]: 'x'.repeat(4_001) })).errorCode,
+    kit.respond('synced', kit.sync(first, { [first.memberId]: 'x'.repeat(4_001) })).errorCode,
     ErrorCode.UNKNOWN_SERVER_ERROR
   )
   t.equal(
@@ -337,12 +337,12 @@ t.test('a group that grows too large for the log takes nobody more', t => {
 t.test('a group within its limits leaves the rest of the partition to others, also at the next coordinator', t => {
   const kit = new LogKit({ entryBytesMax: 40_000, bytesMax: 80_000 })
   const large = { protocols: [{ name: 'range', metadata: new Uint8Array(38_000) }], memberIdRequired: false }
-  let joined = kit.answer('joined', kit.sendJoin(large))
+  let joined = kit.respond('joined', kit.sendJoin(large))
   for (const groupId of ['h', 'i']) {
-    t.equal(kit.answer('synced', kit.sync(joined, { [joined.memberId]: 'x'.repeat(30_000) })).errorCode, 0)
+    t.equal(kit.respond('synced', kit.sync(joined, { [joined.memberId]: 'x'.repeat(30_000) })).errorCode, 0)
     if (groupId === 'i') kit.takeOver()
-    t.equal(kit.answer('joined', kit.sendJoin({ groupId, memberIdRequired: false })).errorCode, 0)
-    joined = kit.answer('joined', kit.sendJoin({ ...large, memberId: joined.memberId }))
+    t.equal(kit.respond('joined', kit.sendJoin({ groupId, memberIdRequired: false })).errorCode, 0)
+    joined = kit.respond('joined', kit.sendJoin({ ...large, memberId: joined.memberId }))
     t.equal(joined.errorCode, 0)
   }
   t.end()
@@ -351,9 +351,9 @@ t.test('a group within its limits leaves the rest of the partition to others, al
 t.test('names count for the size of a partition, and its members still rebalance when it is full', t => {
   for (const name of ['protocolType', 'groupId', 'clientId']) {
     const kit = new LogKit({ bytesMax: 50_000 })
-    const { memberId } = kit.answer('joined', kit.sendJoin({ memberIdRequired: false }))
+    const { memberId } = kit.respond('joined', kit.sendJoin({ memberIdRequired: false }))
     const codes = Array.from({ length: 10 }, (_, index) =>
-      kit.answer(
+      kit.respond(
         'joined',
         kit.sendJoin({
           groupId: `other ${index}`,
@@ -363,7 +363,7 @@ t.test('names count for the size of a partition, and its members still rebalance
       ).errorCode)
     t.same(codes, [0, 0, 0, 0, ...Array(6).fill(ErrorCode.COORDINATOR_NOT_AVAILABLE)], name)
     for (let partition = 0; kit.commit({ groupId: 'filler', partition }) === 0 && partition < 1000;) partition++
-    t.equal(kit.answer('joined', kit.sendJoin({ memberId })).errorCode, 0)
+    t.equal(kit.respond('joined', kit.sendJoin({ memberId })).errorCode, 0)
   }
   t.end()
 })

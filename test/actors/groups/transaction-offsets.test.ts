@@ -65,7 +65,7 @@ function send (
 }
 
 const codeOf = (kit: GroupKit, correlation: number): number =>
-  kit.answer('offsets-committed', correlation).errorCodes[0]!
+  kit.respond('offsets-committed', correlation).errorCodes[0]!
 
 /** The same, and the transaction's coordinator says yes. */
 function commit (kit: GroupKit, part: Part = {}, number = 1): number {
@@ -86,13 +86,13 @@ const fetch = (kit: GroupKit, requiresStable = false, partition = 0): number =>
   })
 
 function fetched (kit: GroupKit, correlation: number): number[] {
-  const { offset, errorCode } = kit.answer('offsets-fetched', correlation).groups[0]!.topics[0]!.partitions[0]!
+  const { offset, errorCode } = kit.respond('offsets-fetched', correlation).groups[0]!.topics[0]!.partitions[0]!
   return [offset, errorCode]
 }
 
 /** One member in a stable generation. */
 function stable (kit: LogKit): Joined {
-  const joined = kit.answer('joined', kit.enter().joining)
+  const joined = kit.respond('joined', kit.enter().joining)
   kit.sync(joined)
   return joined
 }
@@ -103,7 +103,7 @@ t.test('offsets count when their transaction is committed, and each answer waits
   kit.commits = false
   const committing = send(kit, { adds: true })
   t.match(
-    [...kit.questions.values()],
+    [...kit.requests.values()],
     [{ transactionalId: 'of 7', producerId: 7, epoch: 2, adds: true, topics: [[place.topicId, [place.partition]]] }]
   )
   kit.reply({ number: 4 })
@@ -115,10 +115,10 @@ t.test('offsets count when their transaction is committed, and each answer waits
   t.strictSame([...kit.log.table.groups.get('g')!.offsets.list()][0]!.offsets, [[0, 5]])
   kit.commits = true
   kit.commitAll()
-  t.strictSame(kit.answer('markers-written', marking).errorCodes, [NONE])
+  t.strictSame(kit.respond('markers-written', marking).errorCodes, [NONE])
   t.strictSame(kit.committed(), ['t-0=9'])
   const entries = kit.log.entries.length
-  t.strictSame(kit.answer('markers-written', mark(kit, true, 4)).errorCodes, [NONE], 'a doubled marker is done')
+  t.strictSame(kit.respond('markers-written', mark(kit, true, 4)).errorCodes, [NONE], 'a doubled marker is done')
   t.equal(kit.log.entries.length, entries)
   t.equal(commit(kit, { offset: 11 }, 5), NONE)
   mark(kit, false, 5)
@@ -155,7 +155,7 @@ t.test('99: member and generation are judged when the transaction is known', t =
   t.equal(commit(kit, { memberId: 'somebody', generation: 1 }), UNKNOWN_MEMBER_ID)
   t.equal(commit(kit, { ...member, instanceId: 'i' }), UNKNOWN_MEMBER_ID)
   const late = send(kit, member)
-  const next = kit.answer(
+  const next = kit.respond(
     'joined',
     kit.sendJoin({ memberId: joined.memberId, protocols: [{ name: 'range', metadata: new Uint8Array(9) }] })
   )
@@ -189,15 +189,15 @@ t.test('118: a commit that is decided behind its own marker is void', t => {
   t.equal(codeOf(kit, committing), CONCURRENT_TRANSACTIONS)
   kit.commits = true
   t.strictSame(kit.committed(), [])
-  t.notOk(kit.log.table.pending.has('g'))
+  t.notOk(kit.log.table.staged.has('g'))
   t.end()
 })
 
 t.test('102: a late marker ends none but its own transaction', t => {
   const kit = new LogKit()
   t.equal(commit(kit, {}, 5), NONE)
-  kit.answer('markers-written', mark(kit, true, 4))
-  t.ok(kit.log.table.pending.has('g'))
+  kit.respond('markers-written', mark(kit, true, 4))
+  t.ok(kit.log.table.staged.has('g'))
   mark(kit, true, 5)
   t.strictSame(kit.committed(), ['t-0=9'])
   t.end()
@@ -245,7 +245,7 @@ t.test('95: whoever asks for offsets that are pending waits for the marker', t =
   t.ok(kit.waits(all))
   kit.commit({ offset: 20 })
   t.equal(
-    kit.answer('offsets-fetched', all).groups[0]!.topics[0]!.partitions[0]!.offset,
+    kit.respond('offsets-fetched', all).groups[0]!.topics[0]!.partitions[0]!.offset,
     20,
     '96: an ordinary commit outdates it'
   )
@@ -271,7 +271,7 @@ t.test('98: a group stays while a transaction has offsets for it', t => {
   kit.reply({ number: 2 })
   kit.commits = true
   kit.commitAll()
-  t.same([kit.answer('groups-deleted', removing).groups[0]!.errorCode, codeOf(kit, committing)], [NONE, NONE])
+  t.same([kit.respond('groups-deleted', removing).groups[0]!.errorCode, codeOf(kit, committing)], [NONE, NONE])
   mark(kit, true, 2)
   t.strictSame(kit.committed(), ['t-0=9'], 'one that was deleted just before comes back')
   t.end()
@@ -290,9 +290,9 @@ t.test('100: a deleted topic takes along what is pending', t => {
 
 t.test('101: the coordinator changes at any step', t => {
   const kit = new LogKit()
-  const asked = send(kit)
+  const requested = send(kit)
   kit.takeOver()
-  t.ok(kit.isSentOn(asked), "before the transaction's coordinator has answered")
+  t.ok(kit.isSentOn(requested), "before the transaction's coordinator has answered")
   kit.commits = false
   const undecided = send(kit)
   kit.reply()
@@ -306,18 +306,18 @@ t.test('101: the coordinator changes at any step', t => {
   const marking = mark(kit)
   kit.takeOver()
   t.ok(kit.isSentOn(marking), 'before the marker is certain')
-  t.ok(kit.log.table.pending.has('g'))
+  t.ok(kit.log.table.staged.has('g'))
   kit.commits = true
   mark(kit)
   t.strictSame(kit.committed(), ['t-0=9'])
   kit.takeOver()
-  kit.answer('markers-written', mark(kit))
+  kit.respond('markers-written', mark(kit))
   t.strictSame(kit.committed(), ['t-0=9'])
   t.end()
 })
 
 t.test('16: a transaction whose marker does not come is looked for, and ends as its coordinator says', t => {
-  const look = (answer: Partial<OutcomeKnown>): string[] => {
+  const check = (reply: Partial<OutcomeKnown>): string[] => {
     const kit = new LogKit({ emptyRetentionMs: 1e9, offsetsRetentionMs: 1e9 })
     commit(kit, {}, 5)
     kit.advance(hangingPace.openMsMax - 60_000)
@@ -332,19 +332,19 @@ t.test('16: a transaction whose marker does not come is looked for, and ends as 
           outcome: 'unknown',
           number: 0,
           markerEpoch: -1,
-          ...correlation === kit.searches[3] && answer,
+          ...correlation === kit.searches[3] && reply,
           correlation
         } as OutcomeKnown
       )
     }
-    return kit.log.table.pending.has('g') ? ['pending'] : kit.committed()
+    return kit.log.table.staged.has('g') ? ['pending'] : kit.committed()
   }
-  t.strictSame(look({ outcome: 'open', number: 5 }), ['pending'])
-  t.strictSame(look({ outcome: 'committed', number: 5 }), ['t-0=9'])
-  t.strictSame(look({ outcome: 'aborted', number: 5 }), [])
-  t.strictSame(look({ outcome: 'committed', number: 6 }), [], 'that is another one: nobody knows any more')
-  t.strictSame(look({}), [], 'all have forgotten it')
-  t.strictSame(look({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }), ['pending'], 'one may know it')
+  t.strictSame(check({ outcome: 'open', number: 5 }), ['pending'])
+  t.strictSame(check({ outcome: 'committed', number: 5 }), ['t-0=9'])
+  t.strictSame(check({ outcome: 'aborted', number: 5 }), [])
+  t.strictSame(check({ outcome: 'committed', number: 6 }), [], 'that is another one: nobody knows any more')
+  t.strictSame(check({}), [], 'all have forgotten it')
+  t.strictSame(check({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }), ['pending'], 'one may know it')
   t.end()
 })
 
@@ -361,6 +361,6 @@ t.test('bounds, and groups in memory', t => {
   t.ok(kit.waits(one))
   t.strictSame(fetched(kit, two), [-1, NONE], 'so many wait, the others get what there is')
   const inMemory = new GroupKit()
-  t.match(inMemory.answers.get(send(inMemory)), { kind: 'undeliverable' })
+  t.match(inMemory.replies.get(send(inMemory)), { kind: 'undeliverable' })
   t.end()
 })

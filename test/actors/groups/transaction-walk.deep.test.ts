@@ -45,7 +45,7 @@ interface Transaction {
   outcome: 'open' | 'commit' | 'abort'
   /** Its marker is there. */
   isOver: boolean
-  unanswered: number
+  outstanding: number
 }
 
 /** One offset that was sent; each is another one. */
@@ -63,7 +63,7 @@ class World {
   /** As the transaction's coordinator answers a question, by when it came. */
   readonly #says = new Map<number, number | undefined>()
   readonly #markers: Transaction[] = []
-  readonly #asked = new Map<number, (answer: GroupReply) => void>()
+  readonly #requested = new Map<number, (reply: GroupReply) => void>()
   #seen = 0
   /** What stable fetches were told, beside all that was taken before they were sent. */
   readonly #told: Array<{ readonly offset: number, readonly before: readonly Sent[] }> = []
@@ -73,7 +73,7 @@ class World {
   }
 
   #transaction (producerId: number, number: number): Transaction {
-    return { producerId, number, outcome: 'open', isOver: false, unanswered: 0 }
+    return { producerId, number, outcome: 'open', isOver: false, outstanding: 0 }
   }
 
   run ({ producer, action, amount }: Step): void {
@@ -84,7 +84,7 @@ class World {
         if (transaction.outcome === 'open') this.#commit(transaction, amount % partitions)
         break
       case 'answer':
-        this.#answer()
+        this.#respond()
         break
       case 'end':
         this.#end(transaction, amount)
@@ -116,7 +116,7 @@ class World {
         break
       default:
     }
-    this.#look()
+    this.#inspect()
   }
 
   #note (partition: number, transaction: Transaction | undefined): Sent {
@@ -138,7 +138,7 @@ class World {
   #commit (transaction: Transaction, partition: number): void {
     const { producerId } = transaction
     const sent = this.#note(partition, transaction)
-    transaction.unanswered++
+    transaction.outstanding++
     const correlation = this.kit.send({
       kind: 'transaction-offset-commit',
       ...this.#fields(sent),
@@ -148,15 +148,15 @@ class World {
       connection: 1,
       adds: true
     })
-    this.#asked.set(correlation, answer => {
-      transaction.unanswered--
-      sent.isTaken = answer.kind === 'offsets-committed' && answer.errorCodes[0] === ErrorCode.NONE
+    this.#requested.set(correlation, reply => {
+      transaction.outstanding--
+      sent.isTaken = reply.kind === 'offsets-committed' && reply.errorCodes[0] === ErrorCode.NONE
     })
   }
 
   /** The answers of the transactions' coordinators are on their way for as long as the walk likes. */
-  #answer (): void {
-    const [first] = this.kit.questions.keys()
+  #respond (): void {
+    const [first] = this.kit.requests.keys()
     if (first === undefined) return
     const number = this.#says.get(first)
     this.kit.reply(number === undefined ? { errorCode: ErrorCode.CONCURRENT_TRANSACTIONS } : { number })
@@ -166,7 +166,7 @@ class World {
   #end (transaction: Transaction, amount: number): void {
     // Without a participant there is nothing to end.
     if (transaction.outcome !== 'open' || this.#sent.every(sent => sent.transaction !== transaction)) return
-    const isWhole = transaction.unanswered === 0 &&
+    const isWhole = transaction.outstanding === 0 &&
       this.#sent.every(sent => sent.transaction !== transaction || sent.isTaken)
     transaction.outcome = isWhole && amount % 4 > 0 ? 'commit' : 'abort'
     this.#markers.push(transaction)
@@ -179,8 +179,8 @@ class World {
       kind: 'write-markers',
       markers: [{ producerId, epoch: 0, number, isCommit: outcome === 'commit', coordinatorTerm: 1 }]
     })
-    this.#asked.set(correlation, answer => {
-      if (answer.kind !== 'markers-written' || transaction.isOver) return
+    this.#requested.set(correlation, reply => {
+      if (reply.kind !== 'markers-written' || transaction.isOver) return
       transaction.isOver = true
       this.#producers[producerId - 10] = this.#transaction(producerId, number + 1)
     })
@@ -188,8 +188,8 @@ class World {
 
   #plain (partition: number): void {
     const sent = this.#note(partition, undefined)
-    this.#asked.set(this.kit.send({ kind: 'offset-commit', ...this.#fields(sent) }), answer => {
-      sent.isTaken = answer.kind === 'offsets-committed'
+    this.#requested.set(this.kit.send({ kind: 'offset-commit', ...this.#fields(sent) }), reply => {
+      sent.isTaken = reply.kind === 'offsets-committed'
     })
   }
 
@@ -200,37 +200,37 @@ class World {
       requiresStable: true,
       groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [partition] }], isPartial: false }]
     })
-    this.#asked.set(correlation, answer => {
-      if (answer.kind !== 'offsets-fetched') return
-      const { offset, errorCode } = answer.groups[0]!.topics[0]!.partitions[0]!
+    this.#requested.set(correlation, reply => {
+      if (reply.kind !== 'offsets-fetched') return
+      const { offset, errorCode } = reply.groups[0]!.topics[0]!.partitions[0]!
       if (errorCode === ErrorCode.NONE) this.#told.push({ offset, before })
     })
   }
 
-  #look (): void {
-    for (const correlation of this.kit.questions.keys()) {
+  #inspect (): void {
+    for (const correlation of this.kit.requests.keys()) {
       if (this.#says.has(correlation)) continue
-      const transaction = this.#producers[this.kit.questions.get(correlation)!.producerId - 10]!
+      const transaction = this.#producers[this.kit.requests.get(correlation)!.producerId - 10]!
       this.#says.set(correlation, transaction.outcome === 'open' ? transaction.number : undefined)
     }
-    const answers = [...this.kit.answers.entries().drop(this.#seen)]
-    this.#seen += answers.length
-    for (const [correlation, answer] of answers) this.#asked.get(correlation)?.(answer)
+    const replies = [...this.kit.replies.entries().drop(this.#seen)]
+    this.#seen += replies.length
+    for (const [correlation, reply] of replies) this.#requested.get(correlation)?.(reply)
   }
 
   /** All transactions end: then nothing waits, and what is committed is what the log and the producers say. */
   end (): void {
     const { kit } = this
     this.run({ producer: 0, action: 'go-on', amount: 0 })
-    while (kit.questions.size > 0) this.run({ producer: 0, action: 'answer', amount: 0 })
+    while (kit.requests.size > 0) this.run({ producer: 0, action: 'answer', amount: 0 })
     for (const producer of [0, 1, 2]) {
       for (const action of ['end', 'mark'] as const) this.run({ producer, action, amount: 1 })
     }
-    this.#look()
-    for (let correlation = 1; correlation <= kit.asked; correlation++) {
+    this.#inspect()
+    for (let correlation = 1; correlation <= kit.requested; correlation++) {
       if (kit.waits(correlation)) throw new Error('a request was never answered')
     }
-    if (!kit.log.table.pending.isEmpty) throw new Error('something is pending for ever')
+    if (!kit.log.table.staged.isEmpty) throw new Error('something is pending for ever')
     const model = new OffsetsModel()
     for (const entry of kit.log.entries) model.apply(entry)
     const committed = kit.committed()

@@ -7,16 +7,16 @@ import { memoryOf } from '../../../src/runtime/ring.ts'
 
 type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone
 
-const asked = { replyTo: 7 as ActorId, correlation: 0xfffffffe }
-const answered = { correlation: 0xfffffffe, errorCode: -1 }
+const requested = { replyTo: 7 as ActorId, correlation: 0xfffffffe }
+const responded = { correlation: 0xfffffffe, errorCode: -1 }
 const sizes = [0, 1, 3000]
 const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
 const messages: readonly Hot[] = [
-  { kind: 'put-jobs', ...asked, jobs: [] },
+  { kind: 'put-jobs', ...requested, jobs: [] },
   {
     kind: 'put-jobs',
-    ...asked,
+    ...requested,
     jobs: sizes.map(size => ({
       ...job,
       delayMs: (2 ** 32 - 1) * 1000,
@@ -24,20 +24,20 @@ const messages: readonly Hot[] = [
       body: new Uint8Array(size).fill(7)
     }))
   },
-  { kind: 'jobs-put', ...answered, ids: [], known: [] },
-  { kind: 'jobs-put', ...answered, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
+  { kind: 'jobs-put', ...responded, ids: [], known: [] },
+  { kind: 'jobs-put', ...responded, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
   {
     kind: 'claim-jobs',
-    ...asked,
+    ...requested,
     tubes: ['default', 'x'.repeat(200)],
     limit: 1000,
     token: Number.MAX_SAFE_INTEGER,
     waitMs: 2 ** 40
   },
-  { kind: 'jobs-claimed', ...answered, jobs: [] },
+  { kind: 'jobs-claimed', ...responded, jobs: [] },
   {
     kind: 'jobs-claimed',
-    ...answered,
+    ...responded,
     jobs: sizes.map(size => ({
       ...job,
       id: Number.MAX_SAFE_INTEGER,
@@ -48,7 +48,7 @@ const messages: readonly Hot[] = [
   },
   ...(['deleted', 'ready', 'buried'] as const).map(to => ({
     kind: 'finish-job' as const,
-    ...asked,
+    ...requested,
     id: Number.MAX_SAFE_INTEGER,
     token: 0,
     delayMs: 2 ** 42,
@@ -56,9 +56,9 @@ const messages: readonly Hot[] = [
     to,
     postpone: to === 'ready'
   })),
-  { kind: 'job-done', ...answered, isDone: true, isRepeated: false },
-  { kind: 'job-done', ...answered, isDone: true, isRepeated: true },
-  { kind: 'job-done', ...answered, isDone: false, isRepeated: false }
+  { kind: 'job-done', ...responded, isDone: true, isRepeated: false },
+  { kind: 'job-done', ...responded, isDone: true, isRepeated: true },
+  { kind: 'job-done', ...responded, isDone: false, isRepeated: false }
 ]
 
 t.test('each hot message', async t => {

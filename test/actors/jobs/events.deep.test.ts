@@ -1,7 +1,7 @@
 /** Sequences of events that jobs have to survive: leads that end, entries under way, disks that fail. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { roomLimits } from '../../../src/actors/pending/room.ts'
+import { spaceLimits } from '../../../src/actors/pending/room.ts'
 import { Changed, EntryCursor, EntryWriter } from '../../../src/pending/entries.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'
 import { Tubes } from '../../../src/actors/jobs/tubes.ts'
@@ -11,7 +11,7 @@ import { segmentPath } from '../../../src/log/segment.ts'
 import type { Replying } from '../partition/replicated-kit.ts'
 import { directory } from '../../replica/kit.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
-import { answered, type Jobs, setUp, textsOf } from './kit.ts'
+import { onReply, type Jobs, setUp, textsOf } from './kit.ts'
 
 /** Its log is read from now on only when what this returns is called. */
 function holdReads (node: Replying): ReadonlyArray<() => void> {
@@ -30,12 +30,12 @@ t.test('pauses one after the other have rows of their own', async t => {
   await jobs.cluster.even()
   const { leader, cluster } = jobs
   const first = ['a', 'b'].map(tube => cluster.ask(leader, { kind: 'pause-tube', tube, pauseMs: 60_000 }))
-  for (const correlation of first) t.match(await answered(jobs, leader, correlation), { isDone: true })
+  for (const correlation of first) t.match(await onReply(jobs, leader, correlation), { isDone: true })
   const third = cluster.ask(leader, { kind: 'pause-tube', tube: 'c', pauseMs: 60_000 })
-  t.match(await answered(jobs, leader, third), { isDone: true })
+  t.match(await onReply(jobs, leader, third), { isDone: true })
   t.same(await jobs.claim({ tubes: ['a', 'b', 'c'], limit: 5 }), [], 'all three rest')
   const again = cluster.ask(leader, { kind: 'pause-tube', tube: 'c', pauseMs: 0 })
-  t.match(await answered(jobs, leader, again), { isDone: true })
+  t.match(await onReply(jobs, leader, again), { isDone: true })
   await jobs.done()
 })
 
@@ -48,7 +48,7 @@ t.test('a claim that finds nothing is answered though the lead is lost', async t
   const correlation = cluster.ask(leader, jobs.claimRequest())
   await cluster.until(() => leader.replica.role !== 'leader', 'it steps down')
   cluster.links.apart.clear()
-  t.not((await answered(jobs, leader, correlation)).errorCode, 0)
+  t.not((await onReply(jobs, leader, correlation)).errorCode, 0)
   await jobs.done()
 })
 
@@ -68,7 +68,7 @@ t.test('a claim for a job that it has is answered though the lead is lost', asyn
   const correlation = cluster.ask(leader, request)
   leader.tell({ kind: 'transfer-leader', to: other.member })
   await cluster.until(() => other.replica.role === 'leader' && leader.replica.role !== 'leader', 'the other leads')
-  t.ok(await answered(jobs, leader, correlation))
+  t.ok(await onReply(jobs, leader, correlation))
 })
 
 t.test('a claim ends while the lead is handed over', async t => {
@@ -86,7 +86,7 @@ t.test('a claim ends while the lead is handed over', async t => {
   await cluster.run(300)
   t.same(cluster.crashes, [])
   cluster.links.lose = () => false
-  t.ok(await answered(jobs, leader, correlation))
+  t.ok(await onReply(jobs, leader, correlation))
   await jobs.done()
 })
 
@@ -112,7 +112,7 @@ t.test('something waits to be confirmed while the lead is handed over', async t 
   await cluster.run(10)
   t.same(cluster.crashes, [])
   cluster.links.lose = () => false
-  t.ok(await answered(jobs, leader, correlation))
+  t.ok(await onReply(jobs, leader, correlation))
   await jobs.done()
 })
 
@@ -151,7 +151,7 @@ t.test('who is deposed, and does not know who leads now, reads that a job has en
   await cluster.run(20)
   cluster.links.lose = () => false
   for (const correlation of deletes) {
-    t.match(await answered(jobs, leader, correlation), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+    t.match(await onReply(jobs, leader, correlation), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
   await jobs.done()
 })
@@ -180,7 +180,7 @@ t.test('a put comes in the turn in which the disk fails, while the log is busy',
   fail!()
   await cluster.scheduler.settle()
   goOn!()
-  t.match(await answered(jobs, leader, put), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  t.match(await onReply(jobs, leader, put), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
   await jobs.done()
 })
 
@@ -193,7 +193,7 @@ t.test('a follower whose disk is full says that it does not lead', async t => {
   other!.disk.capacity = other!.disk.usedBytes + 100_000
   await jobs.put('y')
   await cluster.run(3000)
-  t.match(await answered(jobs, other!, cluster.ask(other!, jobs.claimRequest())), {
+  t.match(await onReply(jobs, other!, cluster.ask(other!, jobs.claimRequest())), {
     errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER
   })
   await jobs.done()
@@ -221,7 +221,7 @@ t.test('who leads again still sees what becomes due', async t => {
   t.match(textsOf(await jobs.call(request), request.token), [{ text: 'soon' }])
   const waiting = cluster.ask(first, jobs.claimRequest({ waitMs: 60_000 }))
   await cluster.until(() => first.replica.quiescent, 'the group rests')
-  t.match((await answered(jobs, first, waiting, 30_000)).jobs.length, 1)
+  t.match((await onReply(jobs, first, waiting, 30_000)).jobs.length, 1)
   await jobs.done()
 })
 
@@ -256,8 +256,8 @@ t.test('whose time is over while the job is read once more does not get it again
   leader.disk.later = FaultyDisk.prototype.later
   for (const read of reads) read()
   const other = cluster.ask(leader, jobs.claimRequest({ waitMs: 900 }))
-  const answers = [await answered(jobs, leader, repeated), await answered(jobs, leader, other)]
-  t.equal(answers.filter(answer => answer.jobs.length > 0).length, 1, 'one worker has it')
+  const replies = [await onReply(jobs, leader, repeated), await onReply(jobs, leader, other)]
+  t.equal(replies.filter(reply => reply.jobs.length > 0).length, 1, 'one worker has it')
   await jobs.done()
 })
 
@@ -274,7 +274,7 @@ t.test('a kick whose leader is deposed is not for others to repeat', async t => 
   await cluster.until(() => other.log.logEndOffset === leader.log.logEndOffset, 'others have it')
   await cluster.until(() => leader.replica.role !== 'leader', 'it leads no more')
   cluster.links.lose = () => false
-  t.match(await answered(jobs, leader, kick), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  t.match(await onReply(jobs, leader, kick), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
   await jobs.done()
 })
 
@@ -335,8 +335,8 @@ t.test('a tube that is forgotten and comes back has its old claims', async t => 
     kind: 'put-jobs',
     jobs: [{ tube: 'two', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('z') }]
   })
-  t.match(await answered(jobs, leader, correlation), { errorCode: 0 })
-  t.match((await answered(jobs, leader, reserve, 500)).jobs, [{ tube: 'two' }])
+  t.match(await onReply(jobs, leader, correlation), { errorCode: 0 })
+  t.match((await onReply(jobs, leader, reserve, 500)).jobs, [{ tube: 'two' }])
   leader.disk.fault = () => undefined
   await jobs.done()
 })
@@ -409,8 +409,8 @@ t.test('what is carried is waited for', async t => {
   const kick = cluster.ask(leader, { kind: 'kick-jobs', tube: 'default', limit: 5 })
   await cluster.run(20)
   end()
-  t.match(await answered(jobs, leader, kick), { count: 1 })
-  t.match((await answered(jobs, leader, claim)).jobs, [{ id: 1 }])
+  t.match(await onReply(jobs, leader, kick), { count: 1 })
+  t.match((await onReply(jobs, leader, claim)).jobs, [{ id: 1 }])
   await jobs.done()
 })
 
@@ -424,7 +424,7 @@ t.test('a job that is carried in vain while the lead is to be handed over, in va
   cluster.links.lose = ({ kind }) => kind === 'timeout-now'
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
   end()
-  const claimed = await answered(jobs, leader, claim)
+  const claimed = await onReply(jobs, leader, claim)
   if (claimed.jobs.length === 0) t.match(await jobs.claim({ waitMs: 10_000 }), [{ id: 1 }])
   await jobs.done()
 })
@@ -462,30 +462,32 @@ t.test('who begins to lead many jobs says what makes others ask again', async t 
   await cluster.even()
   const [other] = cluster.followers
   jobs.leader.tell({ kind: 'transfer-leader', to: other!.member })
-  const asked: number[] = []
+  const requested: number[] = []
   const later = cluster.scheduler.later.bind(cluster.scheduler)
   // Between two of its steps.
   cluster.scheduler.later = (delayMs, callback) => later(delayMs, () => {
     callback()
-    if (other!.replica.role === 'leader' && asked.length < 1000) {
-      asked.push(cluster.ask(other!, { kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }))
+    if (other!.replica.role === 'leader' && requested.length < 1000) {
+      requested.push(
+        cluster.ask(other!, { kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false })
+      )
     }
   })
   await cluster.until(() => other!.replica.role === 'leader' && other!.replica.established, 'it leads')
   await cluster.run(2000)
-  const errors = new Set(asked.map(correlation => cluster.answer(other!, correlation)?.errorCode))
+  const errors = new Set(requested.map(correlation => cluster.respond(other!, correlation)?.errorCode))
   errors.delete(0)
-  t.ok(asked.length > 0)
+  t.ok(requested.length > 0)
   t.notOk(errors.has(ErrorCode.LEADER_NOT_AVAILABLE), 'clients are told of an internal error')
   await jobs.done()
 })
 
 t.test('jobs that go round and round leave room to delete them', async t => {
-  const { floorBytesMin } = roomLimits
+  const { floorBytesMin } = spaceLimits
   t.teardown(() => {
-    roomLimits.floorBytesMin = floorBytesMin
+    spaceLimits.floorBytesMin = floorBytesMin
   })
-  roomLimits.floorBytesMin = 400_000
+  spaceLimits.floorBytesMin = 400_000
   const jobs = await setUp({ config: { segmentBytesMax: 50_000 } })
   const { cluster } = jobs
   await jobs.put('x')
@@ -497,13 +499,13 @@ t.test('jobs that go round and round leave room to delete them', async t => {
     jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }]
   })
   t.equal(put.errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
-  let refusal = 0
-  for (let rounds = 0; rounds < 5000 && refusal === 0; rounds++) {
+  let rejection = 0
+  for (let rounds = 0; rounds < 5000 && rejection === 0; rounds++) {
     const request = jobs.claimRequest()
-    const claimed = await answered(jobs, jobs.leader, cluster.ask(jobs.leader, request))
-    refusal = claimed.errorCode
-    if (refusal === 0) {
-      refusal = (await answered(
+    const claimed = await onReply(jobs, jobs.leader, cluster.ask(jobs.leader, request))
+    rejection = claimed.errorCode
+    if (rejection === 0) {
+      rejection = (await onReply(
         jobs,
         jobs.leader,
         cluster.ask(jobs.leader, {
@@ -517,7 +519,7 @@ t.test('jobs that go round and round leave room to delete them', async t => {
       )).errorCode
     }
   }
-  t.equal(refusal, ErrorCode.KAFKA_STORAGE_ERROR, 'it ends before a disk is full')
+  t.equal(rejection, ErrorCode.KAFKA_STORAGE_ERROR, 'it ends before a disk is full')
   await cluster.run(3000)
   const correlation = cluster.ask(jobs.leader, {
     kind: 'finish-job',
@@ -527,7 +529,7 @@ t.test('jobs that go round and round leave room to delete them', async t => {
     delayMs: 0,
     priority: -1
   })
-  t.match(await answered(jobs, jobs.leader, correlation), { errorCode: 0, isDone: true })
+  t.match(await onReply(jobs, jobs.leader, correlation), { errorCode: 0, isDone: true })
 })
 
 t.test('jobs that become due together are made ready in several turns', async t => {
@@ -539,7 +541,7 @@ t.test('jobs that become due together are made ready in several turns', async t 
     priority: 0,
     attempts: 0,
     token: 0,
-    ownId: '',
+    idempotencyKey: '',
     ttrMs: 60_000,
     tube: 'default'
   }
@@ -588,8 +590,8 @@ t.test('a claim gets the job that came while the lead was to be handed over in v
   // The job is written, and not committed yet.
   await cluster.scheduler.settle()
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
-  t.match(await answered(jobs, leader, put), { errorCode: 0 })
-  t.match((await answered(jobs, leader, claim, 20_000)).jobs, [{ tube: 'default' }])
+  t.match(await onReply(jobs, leader, put), { errorCode: 0 })
+  t.match((await onReply(jobs, leader, claim, 20_000)).jobs, [{ tube: 'default' }])
   await jobs.done()
 })
 
@@ -602,7 +604,7 @@ t.test('a delayed job is due while the lead is to be handed over in vain', async
   await cluster.run(1900)
   cluster.links.lose = ({ kind }) => kind === 'timeout-now'
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
-  t.match((await answered(jobs, leader, claim, 20_000)).jobs, [{ id: 1 }])
+  t.match((await onReply(jobs, leader, claim, 20_000)).jobs, [{ id: 1 }])
   await jobs.done()
 })
 
@@ -611,17 +613,17 @@ t.test('a delayed job is due while the disk is full, and comes when there is roo
   const { cluster, leader } = jobs
   await jobs.put('x', { delayMs: 2000 })
   const claim = async (): Promise<any> =>
-    await answered(jobs, leader, cluster.ask(leader, jobs.claimRequest({ waitMs: 1000 })))
+    await onReply(jobs, leader, cluster.ask(leader, jobs.claimRequest({ waitMs: 1000 })))
   leader.disk.capacity = leader.disk.usedBytes
   cluster.ask(leader, {
     kind: 'put-jobs',
     jobs: [{ tube: 'other', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(100_000) }]
   })
   await cluster.run(5000)
-  t.equal(leader.log.refusal, 'full')
+  t.equal(leader.log.rejection, 'full')
   t.not((await claim()).errorCode, 0)
   leader.disk.capacity = Infinity
-  await cluster.until(() => leader.log.refusal === undefined, 'it has room')
+  await cluster.until(() => leader.log.rejection === undefined, 'it has room')
   await cluster.run(1000)
   t.match(await claim(), { errorCode: 0, jobs: [{ id: 1 }] })
   await jobs.done()
@@ -659,8 +661,8 @@ t.test('requests that come together do not put more jobs than there may be', asy
     body: Buffer.from('x')
   }))
   const puts = [1, 2].map(() => cluster.ask(leader, { kind: 'put-jobs', jobs: many }))
-  t.match(await answered(jobs, leader, puts[0]!), { errorCode: 0 })
-  t.match(await answered(jobs, leader, puts[1]!), { errorCode: ErrorCode.POLICY_VIOLATION })
+  t.match(await onReply(jobs, leader, puts[0]!), { errorCode: 0 })
+  t.match(await onReply(jobs, leader, puts[1]!), { errorCode: ErrorCode.POLICY_VIOLATION })
   t.match(
     await jobs.call({ kind: 'put-jobs', jobs: many.slice(0, 40_000) }),
     { errorCode: 0 },

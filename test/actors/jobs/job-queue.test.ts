@@ -37,14 +37,14 @@ t.test('who waits gets the next job; others of the tube go on waiting', async t 
   await jobs.put('x')
   const [first, second] = waiting as [typeof waiting[0], typeof waiting[0]]
   await jobs.cluster.until(
-    () => jobs.cluster.answer(jobs.leader, first.correlation) !== undefined,
+    () => jobs.cluster.respond(jobs.leader, first.correlation) !== undefined,
     'the first one has it'
   )
-  t.match(textsOf(jobs.cluster.answer(jobs.leader, first.correlation), first.token), [{ text: 'x' }])
-  t.equal(jobs.cluster.answer(jobs.leader, second.correlation), undefined)
+  t.match(textsOf(jobs.cluster.respond(jobs.leader, first.correlation), first.token), [{ text: 'x' }])
+  t.equal(jobs.cluster.respond(jobs.leader, second.correlation), undefined)
   jobs.leader.tell({ kind: 'end-claim', token: second.token })
-  await jobs.cluster.until(() => jobs.cluster.answer(jobs.leader, second.correlation) !== undefined, 'it ends')
-  t.same(jobs.cluster.answer(jobs.leader, second.correlation).jobs, [])
+  await jobs.cluster.until(() => jobs.cluster.respond(jobs.leader, second.correlation) !== undefined, 'it ends')
+  t.same(jobs.cluster.respond(jobs.leader, second.correlation).jobs, [])
   await jobs.done()
 })
 

@@ -63,7 +63,7 @@ export class Jobs {
   send (message: object): () => any {
     const { leader } = this
     const correlation = this.cluster.ask(leader, message)
-    return () => this.cluster.answer(leader, correlation)
+    return () => this.cluster.respond(leader, correlation)
   }
 
   /** The followers get no entries, but the leader stays in office. @returns what lets them commit again */
@@ -94,9 +94,9 @@ export class Jobs {
   }
 }
 
-export const answered = async (jobs: Jobs, node: Replying, correlation: number, msMax = 5000): Promise<any> => {
-  await jobs.cluster.until(() => jobs.cluster.answer(node, correlation) !== undefined, 'an answer', msMax)
-  return jobs.cluster.answer(node, correlation)
+export const onReply = async (jobs: Jobs, node: Replying, correlation: number, msMax = 5000): Promise<any> => {
+  await jobs.cluster.until(() => jobs.cluster.respond(node, correlation) !== undefined, 'an answer', msMax)
+  return jobs.cluster.respond(node, correlation)
 }
 
 export const textsOf = ({ errorCode, jobs }: any, token: number): any[] => {

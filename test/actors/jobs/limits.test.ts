@@ -24,7 +24,7 @@ t.test('a put is refused that would begin one tube too many', async t => {
 })
 
 t.test('own ids are limited in bytes', async t => {
-  const jobs = await limited({ ownIdsBytesMax: 10 })
+  const jobs = await limited({ idempotencyKeysBytesMax: 10 })
   const id = await jobs.put('x', { ownId: '0123456789' })
   t.match(await jobs.call(jobs.putRequest('x', { ownId: 'a' })), full)
   t.equal(await jobs.put('x', { ownId: '0123456789' }), id)

@@ -1,7 +1,7 @@
 /** Jobs with own ids: a tube has one of each, whatever happens at the same time. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { answered, setUp } from './kit.ts'
+import { onReply, setUp } from './kit.ts'
 
 const own = { ownId: 'order 17' }
 
@@ -46,9 +46,9 @@ t.test('one that is there is found though the disk has no room for others', asyn
 
 t.test('two that come together, and two in one request', async t => {
   const jobs = await setUp()
-  const asked = ['a', 'b', 'c'].map(text => jobs.cluster.ask(jobs.leader, jobs.putRequest(text, own)))
-  const answers = await Promise.all(asked.map(async correlation => await answered(jobs, jobs.leader, correlation)))
-  t.match(answers, [{ ids: [1], known: [] }, { ids: [1], known: [0] }, { ids: [1], known: [0] }])
+  const requested = ['a', 'b', 'c'].map(text => jobs.cluster.ask(jobs.leader, jobs.putRequest(text, own)))
+  const replies = await Promise.all(requested.map(async correlation => await onReply(jobs, jobs.leader, correlation)))
+  t.match(replies, [{ ids: [1], known: [] }, { ids: [1], known: [0] }, { ids: [1], known: [0] }])
   const [job] = (jobs.putRequest('x', { ownId: 'twice' }) as any).jobs
   const [other] = (jobs.putRequest('y') as any).jobs
   t.match(await jobs.call({ kind: 'put-jobs', jobs: [job, other, job] }), { ids: [2, 3, 2], known: [2] })
@@ -63,8 +63,8 @@ t.test('many that are asked again while they are under way', async t => {
     number,
     number
   ]
-  t.equal((await answered(jobs, jobs.leader, first)).known.length, 0)
-  t.equal((await answered(jobs, jobs.leader, second)).known.length, many.length)
+  t.equal((await onReply(jobs, jobs.leader, first)).known.length, 0)
+  t.equal((await onReply(jobs, jobs.leader, second)).known.length, many.length)
   await jobs.done()
 })
 
@@ -81,8 +81,8 @@ t.test('one that comes while the first is being deleted is new', async t => {
     priority: -1
   })
   const put = jobs.cluster.ask(jobs.leader, jobs.putRequest('b', own))
-  t.match(await answered(jobs, jobs.leader, deleted), { isDone: true })
-  t.match(await answered(jobs, jobs.leader, put), { ids: [2], known: [] })
+  t.match(await onReply(jobs, jobs.leader, deleted), { isDone: true })
+  t.match(await onReply(jobs, jobs.leader, put), { ids: [2], known: [] })
   t.match(await jobs.claim(), [{ id: 2, text: 'b' }])
   await jobs.done()
 })
@@ -99,9 +99,9 @@ t.test('a leader that was deposed, and does not know it, does not say that there
   // It answers once it has read its log.
   while ((await jobs.call({ kind: 'list-tubes', tube: '', limit: 1 })).errorCode !== 0) await cluster.run(10)
   t.equal(await jobs.finish(1, 0, 'deleted'), true)
-  const asked = cluster.ask(old, jobs.putRequest('b', own))
+  const requested = cluster.ask(old, jobs.putRequest('b', own))
   cluster.links.apart.clear()
-  t.not((await answered(jobs, old, asked)).errorCode, 0)
+  t.not((await onReply(jobs, old, requested)).errorCode, 0)
   t.match(await jobs.call(jobs.putRequest('b', own)), { known: [] })
   await jobs.done()
 })

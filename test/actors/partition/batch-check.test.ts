@@ -24,7 +24,7 @@ function batch (input: BatchInput, codec: number, maxTimestamp?: number): Uint8A
 
 /** What a batch's header says once it was taken, or why it was not. */
 function taken (check: BatchCheck, bytes: Uint8Array, more: Partial<typeof limits> = {}): number | string {
-  const code = check.look(bytes, { ...limits, ...more }, now)
+  const code = check.check(bytes, { ...limits, ...more }, now)
   if (code !== NONE) {
     return ErrorCode.INVALID_RECORD === code
       ? 'INVALID_RECORD'
@@ -38,11 +38,11 @@ function taken (check: BatchCheck, bytes: Uint8Array, more: Partial<typeof limit
 t.test('the header gets the time of the youngest record, whatever the client wrote there', async t => {
   for (const codec of [none, gzip, snappy, lz4, zstd]) {
     for (const checkRecords of [true, false]) {
-      const look = (bytes: Uint8Array): number | string =>
+      const check = (bytes: Uint8Array): number | string =>
         taken(new BatchCheck(wallMs => wallMs), bytes, { checkRecords })
       // kafkajs: one message of last week, one that brings no time and gets that of now.
       t.equal(
-        look(
+        check(
           batch(
             { timestamp: now - week, records: [{ value: 'old' }, { value: 'new', timestampDelta: week }] },
             codec,
@@ -52,9 +52,9 @@ t.test('the header gets the time of the youngest record, whatever the client wro
         now
       )
       // librdkafka: records without a time have -1, the header says 0.
-      t.equal(look(batch({ timestamp: -1, records: [{ value: 'a' }, { value: 'b' }] }, codec, 0)), now)
+      t.equal(check(batch({ timestamp: -1, records: [{ value: 'a' }, { value: 'b' }] }, codec, 0)), now)
       t.equal(
-        look(
+        check(
           batch(
             { timestamp: now - week, records: [{ value: 'a' }, { value: 'b', timestampDelta: -1 - now + week }] },
             codec
@@ -62,9 +62,9 @@ t.test('the header gets the time of the youngest record, whatever the client wro
         ),
         now
       )
-      t.equal(look(batch({ timestamp: now - week, records: [{ value: 'really old' }] }, codec)), now - week)
+      t.equal(check(batch({ timestamp: now - week, records: [{ value: 'really old' }] }, codec)), now - week)
       t.equal(
-        look(batch({ timestamp: now - 5, records: [{ value: 'a' }, { value: 'b', timestampDelta: 3 }] }, codec)),
+        check(batch({ timestamp: now - 5, records: [{ value: 'a' }, { value: 'b', timestampDelta: 3 }] }, codec)),
         now - 2
       )
     }
@@ -87,7 +87,7 @@ t.test("records too far from the broker's clock are refused, on both sides", asy
 
 t.test('what no client may write, and what holds no records, is refused', async t => {
   const records = [{ value: 'x' }]
-  const refused = (bytes: Uint8Array, text: string): void => {
+  const rejected = (bytes: Uint8Array, text: string): void => {
     t.equal(taken(new BatchCheck(wallMs => wallMs), bytes), 'INVALID_RECORD', text)
   }
   for (
@@ -98,16 +98,16 @@ t.test('what no client may write, and what holds no records, is refused', async 
       [0x20, 'control batch']
     ] as const
   ) {
-    refused(frameBatch({ timestamp: now, records, attributes }, encodeRecords(records)), text)
+    rejected(frameBatch({ timestamp: now, records, attributes }, encodeRecords(records)), text)
   }
-  refused(
+  rejected(
     frameBatch({ timestamp: now, records, producerId: 5, producerEpoch: 0 }, encodeRecords(records)),
     'a producer without a sequence'
   )
   const rubbish = Buffer.from('this is no record, and no compressed data either')
   for (const codec of [none, gzip, snappy, lz4, zstd]) {
-    refused(frameBatch({ timestamp: now, records, attributes: codec }, rubbish), `rubbish as codec ${codec}`)
-    refused(
+    rejected(frameBatch({ timestamp: now, records, attributes: codec }, rubbish), `rubbish as codec ${codec}`)
+    rejected(
       frameBatch(
         { timestamp: now, records: [...records, ...records], attributes: codec },
         compress(codec, encodeRecords(records))
@@ -152,12 +152,12 @@ t.test('of usual compressed batches some are opened, and after an unsound one al
   const sound = batch({ timestamp: now, records }, zstd)
   t.equal(taken(check, unsound), 'INVALID_RECORD')
   t.equal(taken(check, unsound), 'INVALID_RECORD')
-  for (let i = 0; i < 200; i++) check.look(sound, limits, now)
+  for (let i = 0; i < 200; i++) check.check(sound, limits, now)
   let accepted = 0
   while (taken(check, unsound) === now) accepted++
   t.ok(accepted < 64, `${accepted} taken unopened`)
   t.equal(taken(check, unsound), 'INVALID_RECORD')
-  t.equal(check.look(unsound, { ...limits, checkRecords: false }, now), NONE, 'unless nobody asks')
+  t.equal(check.check(unsound, { ...limits, checkRecords: false }, now), NONE, 'unless nobody asks')
   t.not(INVALID_RECORD, NONE)
 })
 

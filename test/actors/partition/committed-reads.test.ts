@@ -46,7 +46,7 @@ class Kit extends PartitionCluster {
       replicaOk: true,
       committedOnly
     })
-    return () => this.answer(node, correlation)
+    return () => this.respond(node, correlation)
   }
 
   async read (node: Replying, plan: ReadPlan): Promise<BatchSeen[]> {
@@ -87,8 +87,8 @@ t.test('an open transaction is where the log ends; its marker wakes who waits th
     'who read on before finds nothing there yet'
   )
   await cluster.write(marker(7, true))
-  const { plan, ...answer } = committed()
-  t.match(answer, { highWatermark: 6, lastStableOffset: 6 })
+  const { plan, ...reply } = committed()
+  t.match(reply, { highWatermark: 6, lastStableOffset: 6 })
   t.ok(plan.memory !== undefined, 'out of memory, as nothing is left out')
   t.same((await cluster.read(leader, plan)).map(({ base }) => base), [3, 4, 5])
   await cluster.done()
@@ -141,7 +141,7 @@ t.test('the latest offset, and the search by time, end where readers of committe
   const { cluster, leader } = await setUp()
   await cluster.write(written(7), marker(8, true))
   const list = (timestamp: number, committedOnly: boolean): any =>
-    cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp, leaderEpoch: -1, committedOnly }))
+    cluster.respond(leader, cluster.ask(leader, { kind: 'list-offset', timestamp, leaderEpoch: -1, committedOnly }))
   t.match([false, true].map(committedOnly => list(offsetQuery.latest, committedOnly)), [{ offset: 5 }, { offset: 3 }])
   t.match([false, true].map(committedOnly => list(5, committedOnly)), [
     { plan: { endOffset: 5 } },

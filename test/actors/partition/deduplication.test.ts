@@ -203,8 +203,8 @@ function send (cluster: PartitionCluster, node: Replying, ids: readonly string[]
 
 async function sent (cluster: PartitionCluster, node: Replying, ids: readonly string[], input = {}): Promise<any> {
   const correlation = send(cluster, node, ids, input)
-  await cluster.until(() => cluster.answer(node, correlation) !== undefined, 'an answer')
-  return cluster.answer(node, correlation)
+  await cluster.until(() => cluster.respond(node, correlation) !== undefined, 'an answer')
+  return cluster.respond(node, correlation)
 }
 
 /** Of messages in the log, with their offsets. */
@@ -224,13 +224,13 @@ t.test('a repetition waits until the first is committed; if the leader is depose
   const again = send(cluster, leader, ['b', 'c'])
   const old = send(cluster, leader, ['a'])
   await cluster.run(100)
-  t.equal(cluster.answer(leader, first), undefined)
-  t.equal(cluster.answer(leader, again), undefined, 'it is not committed')
-  t.match(cluster.answer(leader, old), { errorCode: 0, baseOffset: start }, 'this one is')
+  t.equal(cluster.respond(leader, first), undefined)
+  t.equal(cluster.respond(leader, again), undefined, 'it is not committed')
+  t.match(cluster.respond(leader, old), { errorCode: 0, baseOffset: start }, 'this one is')
   cluster.links.apart.clear()
   cluster.links.apart.add(leader.member)
-  await cluster.until(() => cluster.answer(leader, again) !== undefined, 'it leads no more')
-  t.equal(cluster.answer(leader, again).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await cluster.until(() => cluster.respond(leader, again) !== undefined, 'it leads no more')
+  t.equal(cluster.respond(leader, again).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   await cluster.until(
     () => cluster.live.some(node => node !== leader && node.replica.canAppend && node.replica.established),
     'another leads'

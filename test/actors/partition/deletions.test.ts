@@ -53,7 +53,8 @@ t.test('the start moves for all of them, never back, and never beyond what is co
   for (const { member } of [one, other]) cluster.links.apart.add(member)
   cluster.produce(leader, ['x'])
   t.equal(
-    cluster.answer(leader, cluster.ask(leader, { kind: 'delete-records', offset: leader.log.logEndOffset }))?.errorCode,
+    cluster.respond(leader, cluster.ask(leader, { kind: 'delete-records', offset: leader.log.logEndOffset }))
+      ?.errorCode,
     ErrorCode.OFFSET_OUT_OF_RANGE
   )
   t.equal(leader.log.logStartOffset, highWatermark)
@@ -63,16 +64,16 @@ t.test('the start moves for all of them, never back, and never beyond what is co
 t.test('an answer waits for the commit and for the disk; a later deletion does the work of an earlier one', async t => {
   const { cluster, leader, one, other } = await setUp()
   for (const { member } of [one, other]) cluster.links.apart.add(member)
-  const asked = [2, 5, 3].map(offset => cluster.ask(leader, { kind: 'delete-records', offset }))
+  const requested = [2, 5, 3].map(offset => cluster.ask(leader, { kind: 'delete-records', offset }))
   await cluster.run(100)
-  t.same(asked.map(correlation => cluster.answer(leader, correlation)), [undefined, undefined, undefined])
+  t.same(requested.map(correlation => cluster.respond(leader, correlation)), [undefined, undefined, undefined])
   t.equal(leader.log.logEndOffset, 8, 'two batches for three requests')
   cluster.links.apart.clear()
   await cluster.until(
-    () => asked.every(correlation => cluster.answer(leader, correlation) !== undefined),
+    () => requested.every(correlation => cluster.respond(leader, correlation) !== undefined),
     'they are answered'
   )
-  t.ok(asked.every(correlation => cluster.answer(leader, correlation).errorCode === 0))
+  t.ok(requested.every(correlation => cluster.respond(leader, correlation).errorCode === 0))
   await cluster.until(() => starts(cluster).join() === '5,5,5', 'all begin there')
   await done(cluster)
 })
@@ -108,7 +109,7 @@ t.test('a new leader that does not know yet what was committed shows no records 
   cluster.tellPeers(leader.member, false)
   await cluster.until(() => one.replica.role === 'leader', 'it leads')
   const earliest = (): any =>
-    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }))
+    cluster.respond(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }))
   t.notOk(one.replica.established)
   t.match(earliest(), { errorCode: 0, offset: 4 })
   t.match(cluster.fetch(one, 3), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, logStartOffset: 4, plan: null })
@@ -121,7 +122,7 @@ t.test('a new leader that does not know yet what was committed shows no records 
 t.test('a deletion that was never committed deletes nothing', async t => {
   const { cluster, leader, one, other } = await setUp()
   for (const { member } of [one, other]) cluster.links.apart.add(member)
-  const asked = cluster.ask(leader, { kind: 'delete-records', offset: 4 })
+  const requested = cluster.ask(leader, { kind: 'delete-records', offset: 4 })
   await cluster.run(100)
   leader.crash(false)
   cluster.links.apart.clear()
@@ -131,7 +132,7 @@ t.test('a deletion that was never committed deletes nothing', async t => {
   await cluster.until(() => cluster.live.length === 3, 'it is back')
   await cluster.fill(2)
   t.same(starts(cluster), [0, 0, 0])
-  t.equal(cluster.answer(leader, asked), undefined)
+  t.equal(cluster.respond(leader, requested), undefined)
   await done(cluster)
 })
 
@@ -212,7 +213,7 @@ t.test('a deletion spares what alone says who is in the group until a snapshot s
   for (const { disk } of cluster.live) {
     disk.fault = (operation, path) => operation === 'open' && path.includes('.snapshot') ? 'EIO' : undefined
   }
-  const asked = cluster.ask(leader, { kind: 'delete-records', offset: -1 })
+  const requested = cluster.ask(leader, { kind: 'delete-records', offset: -1 })
   await cluster.run(20)
   const said = leader.replica.state.configurations.offset
   if (leader.log.snapshotOffset <= said) t.ok(leader.log.firstOffset <= said, 'it is still there')
@@ -223,7 +224,7 @@ t.test('a deletion spares what alone says who is in the group until a snapshot s
   }
   await cluster.elected()
   for (const { replica } of cluster.live) t.same([...replica.configuration.voters].sort(), [2, 3, 4])
-  t.ok(asked > 0)
+  t.ok(requested > 0)
   await done(cluster)
 })
 
@@ -231,15 +232,15 @@ t.test('a disk that cannot save the new start is asked again until it can', asyn
   const { cluster, leader } = await setUp()
   await cluster.run(3000)
   leader.disk.fault = (operation, path) => operation === 'write' && path.endsWith('checkpoint') ? 'EIO' : undefined
-  const asked = cluster.ask(leader, { kind: 'delete-records', offset: 3 })
+  const requested = cluster.ask(leader, { kind: 'delete-records', offset: 3 })
   await cluster.run(5000)
-  t.equal(cluster.answer(leader, asked), undefined)
+  t.equal(cluster.respond(leader, requested), undefined)
   t.equal(leader.log.logStartOffset, 0)
   const writes = leader.disk.counts.get('write')!
   await cluster.run(5000)
   t.ok(leader.disk.counts.get('write')! - writes < 20, 'now and then')
   leader.disk.fault = undefined
-  await cluster.until(() => cluster.answer(leader, asked)?.errorCode === 0, 'it is done', 5000)
+  await cluster.until(() => cluster.respond(leader, requested)?.errorCode === 0, 'it is done', 5000)
   t.equal(leader.log.logStartOffset, 3)
   await cluster.run(10_000)
   for (const node of cluster.live) t.equal(node.system.stats().timers, 1, 'only the look at retention')

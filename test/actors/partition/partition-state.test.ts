@@ -122,7 +122,7 @@ t.test('a partition derives producers and starts from its log, and reads both fo
 
 t.test('starts count when the batch that sets them is committed', async t => {
   const starts = new LogStarts()
-  for (const [offset, start] of [[10, 5], [20, 4], [30, 25], [40, 39]] as const) starts.stands(offset, start)
+  for (const [offset, start] of [[10, 5], [20, 4], [30, 25], [40, 39]] as const) starts.add(offset, start)
   t.equal(starts.last, 39)
   starts.commit(30 as Offset)
   t.equal(starts.committed, 5, 'one that is lower is no news')
@@ -139,7 +139,7 @@ t.test('starts count when the batch that sets them is committed', async t => {
 
 t.test('starts that are not committed take bounded memory, and the newest of them counts', async t => {
   const starts = new LogStarts()
-  for (let i = 1; i <= 5000; i++) starts.stands(i, i)
+  for (let i = 1; i <= 5000; i++) starts.add(i, i)
   t.ok(starts.snapshot(Infinity).length <= 2001)
   starts.commit(5001 as Offset)
   t.equal(starts.committed, 5000)
@@ -147,8 +147,8 @@ t.test('starts that are not committed take bounded memory, and the newest of the
 
 t.test('a log whose first pending messages were carried there has some', async t => {
   const entries = new EntryWriter()
-  entries.carried(7, { due: 1, state: 1, priority: 0, attempts: 0, token: 0, ownId: '' }, 0)
-  const batch = new Uint8Array(entries.frame(0, { type: ControlType.carried, offsets: 1, timestampMs: 1 }))
+  entries.relocated(7, { due: 1, state: 1, priority: 0, attempts: 0, token: 0, idempotencyKey: '' }, 0)
+  const batch = new Uint8Array(entries.frame(0, { type: ControlType.relocated, offsets: 1, timestampMs: 1 }))
   stamp(batch, 0, 100, 1)
   const state = new PartitionState()
   state.apply(batch)
@@ -194,9 +194,9 @@ t.test('batches behind the snapshot are gone: what was open may have ended', asy
   const state = new PartitionState()
   state.apply(at(0, written(0, 0x10)))
   state.missed()
-  t.equal(state.transactions!.stableEnd(50), 50)
+  t.equal(state.transactions!.lastStableOffset(50), 50)
   state.apply(at(40, written(7, 0x10)))
-  t.equal(state.transactions!.stableEnd(50), 40)
+  t.equal(state.transactions!.lastStableOffset(50), 40)
 })
 
 t.test('a producer with an open transaction is not forgotten for its age; a marker is a sign of life', async t => {

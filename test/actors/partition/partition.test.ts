@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import { JoinRoom } from '../../../src/actors/partition/join-room.ts'
+import { JoinCapacity } from '../../../src/actors/partition/join-room.ts'
 import { Partition } from '../../../src/actors/partition/partition.ts'
 import { ReplicaState } from '../../../src/replica/replica-state.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
@@ -18,7 +18,7 @@ import type {
   ThreadIndex,
   TopicId
 } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../../src/log/log.ts'
 import { votersOnly } from '../../../src/raft/configuration.ts'
@@ -40,22 +40,22 @@ const clientId = 4 as ActorId
 
 /** A partition in an actor system, with votes that are granted when the test says so. */
 async function setUp (t: Test, config: Partial<LogConfig>) {
-  const disk = new FaultyDisk({ chance: seededChance(1) })
+  const disk = new FaultyDisk({ random: seededRandom(1) })
   const system = new ActorSystem()
-  const answers: AnyMessage[] = []
-  const asked: AnyMessage[] = []
+  const replies: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const logConfig = { ...defaultLogConfig, ...config }
   await system.start(votesId, async () => ({
     receive: (message, out) => {
       const { kind, replyTo, correlation } = message as AnyMessage
       if (kind === 'read-vote') out.tell(replyTo, { kind: 'vote-read', correlation, term: 0, vote: 0 } as Message)
-      else asked.push(message as AnyMessage)
+      else requested.push(message as AnyMessage)
     }
   }))
   await system.start(controllerId, async () => ({ receive: () => {} }))
   await system.start(clientId, async () => ({
     receive: message => {
-      answers.push(message as AnyMessage)
+      replies.push(message as AnyMessage)
     }
   }))
   await system.start(partitionId, async () => {
@@ -92,7 +92,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         self: 1 as MemberId,
         votes: votesId,
         peers: 5 as ActorId,
-        chance: seededChance(1),
+        random: seededRandom(1),
         timing: { tickMs: 50, heartbeatTicks: 2, electionTicks: 10, checkQuorum: true, lagMsMax: 30_000 },
         limits: { inflightBytesMax: 1 << 20, inflightMessagesMax: 2, messageBytesMax: 1 << 20 },
         readEntries: () => {},
@@ -114,8 +114,8 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         cancelled: () => {},
         undelivered: () => {},
         abortedLost: () => {},
-        refusingTransactions: () => {},
-        refusing: () => {},
+        rejectingTransactions: () => {},
+        rejecting: () => {},
         accepting: () => {}
       },
       pendingBytesMax: 64 << 20,
@@ -129,7 +129,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       },
       share: new TurnShare(() => system.turn),
       leaders: 7 as ActorId,
-      joinRoom: new JoinRoom(1 << 20),
+      joinCapacity: new JoinCapacity(1 << 20),
       wallMs: () => systemClock.wallMs()
     })
   })
@@ -137,24 +137,24 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
   return {
     disk,
     system,
-    answers,
+    replies,
     /** Votes that are to be saved and are not yet. */
-    asked,
+    requested,
     grant: (): void => {
-      const { replyTo, correlation, term, vote } = asked.shift()!
+      const { replyTo, correlation, term, vote } = requested.shift()!
       system.tell(replyTo, { kind: 'vote-saved', correlation, term, vote, saved: true } as Message)
     },
     ask: (message: object): void => {
       system.tell(partitionId, { replyTo: clientId, ...message } as unknown as Message)
     },
-    answered: async (count: number): Promise<void> => await until(() => answers.length >= count)
+    onReply: async (count: number): Promise<void> => await until(() => replies.length >= count)
   }
 }
 
 t.setTimeout(600_000)
 
 t.test('batches from another thread that come before the first election are kept, whatever passes through the ring meanwhile', async t => {
-  const { system, answers, grant, ask, answered } = await setUp(t, { flush: 'os' })
+  const { system, replies, grant, ask, onReply } = await setUp(t, { flush: 'os' })
   const [there, back, words] = [createRing(4096), createRing(4096), createThreadWords()]
   const codecs = new Codecs(partitionCodecs)
   const limits = { messageBytesMax: 1 << 20, waitingBytesMax: 1 << 20 }
@@ -170,20 +170,20 @@ t.test('batches from another thread that come before the first election are kept
     sender.publish()
     receiver.receive((to, message) => system.tell(to, message))
   }
-  t.same(answers, [])
+  t.same(replies, [])
   grant()
-  await answered(values.length)
+  await onReply(values.length)
   t.same(
-    answers.map(answer => [answer.correlation, answer.errorCode, answer.baseOffset]),
+    replies.map(reply => [reply.correlation, reply.errorCode, reply.baseOffset]),
     values.map((_, i) => [i, 0, i])
   )
   ask({ kind: 'fetch', correlation: 99, offset: 0, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1 })
-  const stored = recordsIn(new Uint8Array(answers.at(-1)!.plan.memory))
+  const stored = recordsIn(new Uint8Array(replies.at(-1)!.plan.memory))
   t.same(stored.map(record => record.value), values)
 })
 
 t.test('a sync of `interval` that fails costs what it promised to sync, and the partition goes on in a new term', async t => {
-  const { disk, system, answers, asked, grant, ask, answered } = await setUp(t, {
+  const { disk, system, replies, requested, grant, ask, onReply } = await setUp(t, {
     flush: 'interval',
     flushIntervalMs: 20
   })
@@ -194,14 +194,14 @@ t.test('a sync of `interval` that fails costs what it promised to sync, and the 
   let failures = 1
   disk.fault = operation => operation === 'sync' && failures-- > 0 ? 'EIO' : undefined
   ask({ kind: 'append', correlation: 2, acks: -1, records: batchOf(['lost']) })
-  await answered(2)
-  t.equal(answers[1]!.errorCode, 0, '`interval` answers before the sync')
-  await until(() => asked.length > 0)
+  await onReply(2)
+  t.equal(replies[1]!.errorCode, 0, '`interval` answers before the sync')
+  await until(() => requested.length > 0)
   grant()
   t.equal(system.stats().crashes, 0)
   ask({ kind: 'fetch', correlation: 3, offset: 0, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1 })
-  t.match(answers.at(-1), { errorCode: 0, highWatermark: 1 })
+  t.match(replies.at(-1), { errorCode: 0, highWatermark: 1 })
   ask({ kind: 'append', correlation: 4, acks: -1, records: batchOf(['after']) })
-  await answered(4)
-  t.match(answers.at(-1), { errorCode: 0, baseOffset: 1 })
+  await onReply(4)
+  t.match(replies.at(-1), { errorCode: 0, baseOffset: 1 })
 })

@@ -5,12 +5,16 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ActorId } from '../../../src/base/domain/ids.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 
-const asked = { replyTo: 7 as ActorId, correlation: 3 }
+const requested = { replyTo: 7 as ActorId, correlation: 3 }
 
 t.test('a storage error, and for groups that lived in it: look elsewhere', async t => {
   const kit = new ActorKit<any>(new QuarantinedPartition(() => {}))
-  const answer = (kind: string): unknown => kit.feed({ kind, ...asked }).toldTo(asked.replyTo)
-  t.match(answer('describe-log'), [{ kind: 'log-described', correlation: 3, errorCode: ErrorCode.KAFKA_STORAGE_ERROR }])
-  t.match(answer('join-group'), [{ kind: 'undeliverable', correlation: 3, reason: 'restarting' }])
-  t.same(answer('unwatch'), [])
+  const respond = (kind: string): unknown => kit.feed({ kind, ...requested }).toldTo(requested.replyTo)
+  t.match(respond('describe-log'), [{
+    kind: 'log-described',
+    correlation: 3,
+    errorCode: ErrorCode.KAFKA_STORAGE_ERROR
+  }])
+  t.match(respond('join-group'), [{ kind: 'undeliverable', correlation: 3, reason: 'restarting' }])
+  t.same(respond('unwatch'), [])
 })

@@ -8,11 +8,11 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ActorId } from '../../../src/base/domain/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 
-const asked = { replyTo: 1 as ActorId, correlation: 1 }
+const requested = { replyTo: 1 as ActorId, correlation: 1 }
 
 /** A log of terms 5 (10 to 59) and 6 (60 to 99), in a replica of term 6. */
 function kit (change: Record<string, unknown> = {}, state = new PartitionState()) {
-  const answers: Array<Record<string, unknown>> = []
+  const replies: Array<Record<string, unknown>> = []
   const log = {
     logStartOffset: 10,
     logEndOffset: 100,
@@ -35,10 +35,10 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
   }
   return {
     reads: new Reads(replica as unknown as Replica, state),
-    answers,
+    replies,
     out: {
       tell: (_to: ActorId, message: Record<string, unknown>) => {
-        answers.push(message)
+        replies.push(message)
       }
     } as unknown as Outbox
   }
@@ -46,12 +46,12 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
 
 const fetch = (
   more: Partial<Fetch>
-): Fetch => ({ kind: 'fetch', ...asked, bytesMax: 1000, leaderEpoch: 6, replicaOk: true, ...more } as Fetch)
+): Fetch => ({ kind: 'fetch', ...requested, bytesMax: 1000, leaderEpoch: 6, replicaOk: true, ...more } as Fetch)
 
 t.test('a follower that is behind its reader has nothing for it, and does not say that the log was cut', async t => {
   const follower = kit({ readable: false, role: 'follower' })
-  follower.reads.answerFetch(fetch({ offset: 120, lastFetchedEpoch: 6 }), follower.out)
-  t.match(follower.answers, [{ errorCode: ErrorCode.NONE, diverging: null, plan: null }])
+  follower.reads.respondToFetch(fetch({ offset: 120, lastFetchedEpoch: 6 }), follower.out)
+  t.match(follower.replies, [{ errorCode: ErrorCode.NONE, diverging: null, plan: null }])
 })
 
 t.test('what a follower has removed its leader may still have: it does not say that it is gone', async t => {
@@ -61,33 +61,33 @@ t.test('what a follower has removed its leader may still have: it does not say t
       [{ readable: false, role: 'follower' }, ErrorCode.NOT_LEADER_OR_FOLLOWER]
     ] as const
   ) {
-    const { reads, answers, out } = kit(role)
-    reads.answerFetch(fetch({ offset: 9 }), out)
-    t.match(answers, [{ errorCode, plan: null }])
+    const { reads, replies, out } = kit(role)
+    reads.respondToFetch(fetch({ offset: 9 }), out)
+    t.match(replies, [{ errorCode, plan: null }])
   }
 })
 
 t.test('a follower says that the log was cut where a later term shows it, as a leader does', async t => {
   for (const role of [{}, { readable: false, role: 'follower' }]) {
-    const { reads, answers, out } = kit(role)
-    reads.answerFetch(fetch({ offset: 80, lastFetchedEpoch: 5 }), out)
-    t.match(answers, [{ errorCode: ErrorCode.NONE, diverging: { epoch: 5, endOffset: 60 } }])
+    const { reads, replies, out } = kit(role)
+    reads.respondToFetch(fetch({ offset: 80, lastFetchedEpoch: 5 }), out)
+    t.match(replies, [{ errorCode: ErrorCode.NONE, diverging: { epoch: 5, endOffset: 60 } }])
   }
 })
 
 t.test("a client may say the leader's own epoch, of which nothing is in the log yet: @platformatic/kafka always does", async t => {
-  const { reads, answers, out } = kit({ term: 7 })
-  reads.answerFetch(fetch({ offset: 80, leaderEpoch: 7, lastFetchedEpoch: 7 }), out)
-  t.match(answers, [{ errorCode: ErrorCode.NONE, diverging: null }])
+  const { reads, replies, out } = kit({ term: 7 })
+  reads.respondToFetch(fetch({ offset: 80, leaderEpoch: 7, lastFetchedEpoch: 7 }), out)
+  t.match(replies, [{ errorCode: ErrorCode.NONE, diverging: null }])
 })
 
 t.test('a term that has not begun has no end, once it is sure that this leads', async t => {
-  const { reads, answers, out } = kit()
-  reads.epochEnd({ kind: 'epoch-end', ...asked, leaderEpoch: 7, currentLeaderEpoch: -1 }, out)
-  reads.epochEnd({ kind: 'epoch-end', ...asked, leaderEpoch: 7, currentLeaderEpoch: -1 }, out, true)
-  reads.epochEnd({ kind: 'epoch-end', ...asked, leaderEpoch: 7, currentLeaderEpoch: 5 }, out, true)
-  reads.epochEnd({ kind: 'epoch-end', ...asked, leaderEpoch: 6, currentLeaderEpoch: 6 }, out)
-  t.match(answers, [
+  const { reads, replies, out } = kit()
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 7, currentLeaderEpoch: -1 }, out)
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 7, currentLeaderEpoch: -1 }, out, true)
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 7, currentLeaderEpoch: 5 }, out, true)
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 6, currentLeaderEpoch: 6 }, out)
+  t.match(replies, [
     { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH, leaderEpoch: -1, endOffset: -1 },
     { errorCode: ErrorCode.NONE, leaderEpoch: -1, endOffset: -1 },
     { errorCode: ErrorCode.FENCED_LEADER_EPOCH, leaderEpoch: -1, endOffset: -1 },
@@ -96,17 +96,17 @@ t.test('a term that has not begun has no end, once it is sure that this leads', 
 })
 
 t.test('an epoch that retention took away ended where the log begins: who has read up to there reads on', async t => {
-  const { reads, answers, out } = kit()
-  reads.epochEnd({ kind: 'epoch-end', ...asked, leaderEpoch: 3, currentLeaderEpoch: 6 }, out)
-  t.match(answers, [{ errorCode: ErrorCode.NONE, leaderEpoch: 3, endOffset: 10 }])
+  const { reads, replies, out } = kit()
+  reads.epochEnd({ kind: 'epoch-end', ...requested, leaderEpoch: 3, currentLeaderEpoch: 6 }, out)
+  t.match(replies, [{ errorCode: ErrorCode.NONE, leaderEpoch: 3, endOffset: 10 }])
 })
 
 t.test('a leader that does not know yet what is committed looks for no moment, and knows where its log begins', async t => {
-  const { reads, answers, out } = kit({ established: false, highWatermark: 60 })
+  const { reads, replies, out } = kit({ established: false, highWatermark: 60 })
   for (const timestamp of [-1, -3, 123, -2]) {
-    reads.listOffset({ kind: 'list-offset', ...asked, timestamp, leaderEpoch: -1 }, out)
+    reads.listOffset({ kind: 'list-offset', ...requested, timestamp, leaderEpoch: -1 }, out)
   }
-  t.same(answers.map(({ errorCode }) => errorCode), [
+  t.same(replies.map(({ errorCode }) => errorCode), [
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.OFFSET_NOT_AVAILABLE,
     ErrorCode.OFFSET_NOT_AVAILABLE,

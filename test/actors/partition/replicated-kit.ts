@@ -3,12 +3,12 @@ import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../../src/ba
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import type { DedupConfig } from '../../../src/actors/partition/deduplication.ts'
 import type { PartitionConfig } from '../../../src/actors/partition/messages.ts'
-import { JoinRoom } from '../../../src/actors/partition/join-room.ts'
+import { JoinCapacity } from '../../../src/actors/partition/join-room.ts'
 import { Partition, type PartitionMessage, type PartitionOptions } from '../../../src/actors/partition/partition.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { readsOf } from '../../../src/actors/pending/reads.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import { BelievedDate } from '../../../src/actors/timing-wheel/believed-date.ts'
+import { GuardedDate } from '../../../src/actors/timing-wheel/believed-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
@@ -72,9 +72,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
   /** Messages that were left out. */
   repeated = 0
   /** Leaders that began to refuse new transactions. */
-  refusals = 0
+  rejections = 0
   readonly wheels = new Map<MemberId, TimingWheelActor>()
-  joinRoom = new JoinRoom(1 << 20)
+  joinCapacity = new JoinCapacity(1 << 20)
   /** The date of all brokers is so much ahead. */
   aheadMs = 0
 
@@ -99,7 +99,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
-        const date = new BelievedDate(wallMs, options.doubtsJumps !== true)
+        const date = new GuardedDate(wallMs, options.doubtsJumps !== true)
         const makeWheel = async (): Promise<TimingWheelActor> => {
           const wheel = new TimingWheelActor(now => date.at(now), this.scheduler.clock.monotonicMs())
           this.wheels.set(node.member, wheel)
@@ -135,10 +135,10 @@ export class PartitionCluster extends Cluster<PartitionState> {
             abortedLost: producerId => {
               this.lost.push(producerId)
             },
-            refusingTransactions: () => {
-              this.refusals++
+            rejectingTransactions: () => {
+              this.rejections++
             },
-            refusing: () => {},
+            rejecting: () => {},
             accepting: () => {}
           },
           pendingBytesMax: 64 << 20,
@@ -150,11 +150,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
             return undefined
           },
           wheel: wheelId,
-          dateDoubt: now => date.doubt(now),
+          clockJump: now => date.unconfirmedJump(now),
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
           share: new TurnShare(() => node.system.turn),
           leaders: controllerId,
-          joinRoom: this.joinRoom,
+          joinCapacity: this.joinCapacity,
           wallMs
         })
       }
@@ -169,17 +169,17 @@ export class PartitionCluster extends Cluster<PartitionState> {
   }
 
   /** What a request was answered with; undefined: nothing yet. */
-  answer (node: Replying, correlation: number): any {
-    const answers = node.answers.filter(answer => answer.correlation === correlation)
-    if (answers.length > 1) throw new Error('answered twice')
-    return answers[0]
+  respond (node: Replying, correlation: number): any {
+    const replies = node.replies.filter(reply => reply.correlation === correlation)
+    if (replies.length > 1) throw new Error('answered twice')
+    return replies[0]
   }
 
   /** Asks and waits. */
   async call (node: Replying, message: object): Promise<any> {
     const correlation = this.ask(node, message)
-    await this.until(() => this.answer(node, correlation) !== undefined, `an answer to ${JSON.stringify(message)}`)
-    return this.answer(node, correlation)
+    await this.until(() => this.respond(node, correlation) !== undefined, `an answer to ${JSON.stringify(message)}`)
+    return this.respond(node, correlation)
   }
 
   /** @returns the correlation of an append */
@@ -213,9 +213,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
         leader,
         Array.from({ length: records }, (_, r) => `${i}.${r}`.padEnd(bytes, '.'))
       )
-      await this.until(() => this.answer(leader, correlation) !== undefined, 'an answer')
-      if (this.answer(leader, correlation).errorCode !== 0) {
-        throw new Error(`error ${this.answer(leader, correlation).errorCode}`)
+      await this.until(() => this.respond(leader, correlation) !== undefined, 'an answer')
+      if (this.respond(leader, correlation).errorCode !== 0) {
+        throw new Error(`error ${this.respond(leader, correlation).errorCode}`)
       }
     }
     await this.even()
@@ -230,7 +230,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
       beyond: -1,
       ...more
     })
-    return this.answer(node, correlation)
+    return this.respond(node, correlation)
   }
 
   /** @param settled  the group is known to have come there */

@@ -34,29 +34,29 @@ t.test('acks: all waits for a majority, the leader alone for its own disk, nobod
   const { cluster, leader, one, other } = await setUp()
   cutOff(cluster, one, other)
   const [none, own, all] = [0, 1, -1].map(acks => cluster.produce(leader, ['x'], { acks })) as [number, number, number]
-  t.match(cluster.answer(leader, none), { kind: 'appended', errorCode: 0, baseOffset: 3 }, 'at once')
-  t.equal(cluster.answer(leader, own), undefined)
+  t.match(cluster.respond(leader, none), { kind: 'appended', errorCode: 0, baseOffset: 3 }, 'at once')
+  t.equal(cluster.respond(leader, own), undefined)
   await cluster.run(5)
-  t.match(cluster.answer(leader, own), { errorCode: 0, baseOffset: 4 })
+  t.match(cluster.respond(leader, own), { errorCode: 0, baseOffset: 4 })
   t.equal(leader.replica.highWatermark, 3)
   await cluster.run(100)
-  t.equal(cluster.answer(leader, all), undefined)
+  t.equal(cluster.respond(leader, all), undefined)
   cluster.links.apart.delete(one.member)
-  await cluster.until(() => cluster.answer(leader, all) !== undefined, 'it is committed')
-  t.match(cluster.answer(leader, all), { errorCode: 0, baseOffset: 5, logStartOffset: 0 })
+  await cluster.until(() => cluster.respond(leader, all) !== undefined, 'it is committed')
+  t.match(cluster.respond(leader, all), { errorCode: 0, baseOffset: 5, logStartOffset: 0 })
   t.ok(leader.replica.highWatermark >= 6)
   await done(cluster)
 })
 
 t.test('who does not lead takes nothing', async t => {
   const { cluster, one } = await setUp()
-  t.equal(cluster.answer(one, cluster.produce(one, ['x'])).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  t.equal(cluster.respond(one, cluster.produce(one, ['x'])).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   for (const message of [
     { kind: 'delete-records', offset: 1 },
     { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 },
     { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: -1 }
   ]) {
-    t.equal(cluster.answer(one, cluster.ask(one, message)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, message.kind)
+    t.equal(cluster.respond(one, cluster.ask(one, message)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, message.kind)
   }
   t.equal(one.log.logEndOffset, 3)
   await done(cluster)
@@ -68,20 +68,20 @@ t.test('min.insync.replicas above the majority: with too few in sync acks=all is
   const waits = cluster.produce(leader, ['x'])
   await cluster.until(() => leader.replica.highWatermark === 4, 'it is committed')
   await cluster.run(50)
-  t.equal(cluster.answer(leader, waits), undefined, 'two are not enough')
+  t.equal(cluster.respond(leader, waits), undefined, 'two are not enough')
   t.match(cluster.fetch(leader, 3), { errorCode: 0, highWatermark: 4 }, 'but readers see it')
   await cluster.run(3000)
-  t.equal(cluster.answer(leader, cluster.produce(leader, ['y'])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+  t.equal(cluster.respond(leader, cluster.produce(leader, ['y'])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
   t.equal(leader.log.logEndOffset, 4)
   const own = cluster.produce(leader, ['z'], { acks: 1 })
-  await cluster.until(() => cluster.answer(leader, own)?.errorCode === 0, 'others need no more than the leader')
+  await cluster.until(() => cluster.respond(leader, own)?.errorCode === 0, 'others need no more than the leader')
   cluster.links.apart.clear()
-  await cluster.until(() => cluster.answer(leader, waits)?.errorCode === 0, 'three have it')
+  await cluster.until(() => cluster.respond(leader, waits)?.errorCode === 0, 'three have it')
   await cluster.until(() => leader.replica.inSync().length === 3, 'they are in sync')
   await cluster.fill(1)
   cluster.tellPeers(one.member, false)
   t.equal(
-    cluster.answer(leader, cluster.produce(leader, ['w'])).errorCode,
+    cluster.respond(leader, cluster.produce(leader, ['w'])).errorCode,
     ErrorCode.NOT_ENOUGH_REPLICAS,
     'the links know at once'
   )
@@ -93,9 +93,9 @@ t.test('a setting that asks for fewer lets go those who wait', async t => {
   cutOff(cluster, other)
   const waits = cluster.produce(leader, ['x'])
   await cluster.run(200)
-  t.equal(cluster.answer(leader, waits), undefined)
+  t.equal(cluster.respond(leader, waits), undefined)
   leader.tell({ kind: 'partition-configured', config: { 'min.insync.replicas': '2' } })
-  t.match(cluster.answer(leader, waits), { errorCode: 0, baseOffset: 3 })
+  t.match(cluster.respond(leader, waits), { errorCode: 0, baseOffset: 3 })
   await done(cluster)
 })
 
@@ -106,37 +106,37 @@ t.test('a repeated batch is stored once, and answered when the first is committe
   const first = cluster.produce(leader, ['a', 'b'], batch)
   const again = cluster.produce(leader, ['a', 'b'], batch)
   await cluster.run(50)
-  t.same([cluster.answer(leader, first), cluster.answer(leader, again)], [undefined, undefined])
+  t.same([cluster.respond(leader, first), cluster.respond(leader, again)], [undefined, undefined])
   cluster.links.apart.delete(one.member)
   await cluster.until(() => leader.replica.highWatermark === 2, 'two of three have it')
   const third = cluster.produce(leader, ['a', 'b'], batch)
   await cluster.run(50)
-  t.same([first, again, third].map(correlation => cluster.answer(leader, correlation)), [
+  t.same([first, again, third].map(correlation => cluster.respond(leader, correlation)), [
     undefined,
     undefined,
     undefined
   ], 'not yet on as many as was asked for')
   cluster.links.apart.clear()
   await cluster.until(
-    () => [first, again, third].every(correlation => cluster.answer(leader, correlation) !== undefined),
+    () => [first, again, third].every(correlation => cluster.respond(leader, correlation) !== undefined),
     'all have it'
   )
   t.same(
-    [first, again, third].map(correlation => cluster.answer(leader, correlation)).map((
+    [first, again, third].map(correlation => cluster.respond(leader, correlation)).map((
       { errorCode, baseOffset }
     ) => [errorCode, baseOffset]),
     [[0, 0], [0, 0], [0, 0]]
   )
   t.match(
-    cluster.answer(leader, cluster.produce(leader, ['a', 'b'], batch)),
+    cluster.respond(leader, cluster.produce(leader, ['a', 'b'], batch)),
     { errorCode: 0, baseOffset: 0 },
     'from now on at once'
   )
   t.equal(leader.log.logEndOffset, 2)
   const ahead = cluster.produce(leader, ['x'], { ...batch, baseSequence: 9 })
-  t.equal(cluster.answer(leader, ahead), undefined, 'what is final is not said before it has asked the others')
-  await cluster.until(() => cluster.answer(leader, ahead) !== undefined, 'others said that it leads')
-  t.equal(cluster.answer(leader, ahead).errorCode, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+  t.equal(cluster.respond(leader, ahead), undefined, 'what is final is not said before it has asked the others')
+  await cluster.until(() => cluster.respond(leader, ahead) !== undefined, 'others said that it leads')
+  t.equal(cluster.respond(leader, ahead).errorCode, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
   await done(cluster)
 })
 
@@ -144,7 +144,7 @@ t.test('a new leader knows the batches of the old one, and those that were lost 
   const { cluster, leader, one, other } = await setUp()
   const batch = { producerId: 7, producerEpoch: 0 }
   const kept = cluster.produce(leader, ['a'], { ...batch, baseSequence: 0 })
-  await cluster.until(() => cluster.answer(leader, kept) !== undefined, 'it is committed')
+  await cluster.until(() => cluster.respond(leader, kept) !== undefined, 'it is committed')
   await cluster.even()
   cutOff(cluster, leader)
   cluster.produce(leader, ['b'], { ...batch, baseSequence: 1 })
@@ -155,14 +155,14 @@ t.test('a new leader knows the batches of the old one, and those that were lost 
     'another leads'
   )
   const next = [one, other].find(({ replica }) => replica.role === 'leader')!
-  t.match(cluster.answer(next, cluster.produce(next, ['a'], { ...batch, baseSequence: 0 })), {
+  t.match(cluster.respond(next, cluster.produce(next, ['a'], { ...batch, baseSequence: 0 })), {
     errorCode: 0,
     baseOffset: 3
   })
   const repeated = cluster.produce(next, ['b'], { ...batch, baseSequence: 1 })
-  await cluster.until(() => cluster.answer(next, repeated) !== undefined, 'it is taken anew')
+  await cluster.until(() => cluster.respond(next, repeated) !== undefined, 'it is taken anew')
   t.match(
-    cluster.answer(next, repeated),
+    cluster.respond(next, repeated),
     { errorCode: 0, baseOffset: 5 },
     'behind the batch with which the leader began'
   )
@@ -185,7 +185,7 @@ t.test('appends and deletions that wait are answered when the lead is lost', asy
   const watching = cluster.ask(leader, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3 })
   await cluster.until(() => leader.replica.role !== 'leader', 'it hears from nobody')
   for (const correlation of [...waiting, watching]) {
-    t.equal(cluster.answer(leader, correlation).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    t.equal(cluster.respond(leader, correlation).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
   t.notOk(cluster.leads.has(leader.member))
   await done(cluster)
@@ -255,10 +255,10 @@ t.test('a fetch that waits at a follower is answered when more is committed', as
     replicaOk: true
   })
   one.tell({ kind: 'unwatch', replyTo: 5, correlation: given })
-  t.equal(cluster.answer(one, watching), undefined)
+  t.equal(cluster.respond(one, watching), undefined)
   await cluster.fill(1)
-  t.match(cluster.answer(one, watching), { errorCode: 0, highWatermark: 4, plan: { offset: 3, endOffset: 4 } })
-  t.equal(cluster.answer(one, given), undefined)
+  t.match(cluster.respond(one, watching), { errorCode: 0, highWatermark: 4, plan: { offset: 3, endOffset: 4 } })
+  t.equal(cluster.respond(one, given), undefined)
   await done(cluster)
 })
 
@@ -283,10 +283,10 @@ t.test('readers wait for what they can see: a batch that only brokers read wakes
     offset: 4
   })
   waiting.push([leader, watch(leader, 3, 4)])
-  for (const [node, correlation] of waiting) t.equal(cluster.answer(node, correlation), undefined)
+  for (const [node, correlation] of waiting) t.equal(cluster.respond(node, correlation), undefined)
   await cluster.fill(1)
   for (const [node, correlation] of waiting) {
-    t.match(cluster.answer(node, correlation), {
+    t.match(cluster.respond(node, correlation), {
       errorCode: 0,
       highWatermark: 5,
       plan: { fillerTerm: undefined, endOffset: 5 }
@@ -308,12 +308,12 @@ t.test('who believes in another leader epoch is told so', async t => {
     t.equal(cluster.fetch(leader, 1, { leaderEpoch }).errorCode, errorCode)
     t.equal(cluster.fetch(one, 1, { leaderEpoch, replicaOk: true }).errorCode, errorCode)
     t.equal(
-      cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch }))
+      cluster.respond(leader, cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch }))
         .errorCode,
       errorCode
     )
     t.equal(
-      cluster.answer(
+      cluster.respond(
         leader,
         cluster.ask(leader, { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: leaderEpoch })
       ).errorCode,
@@ -345,7 +345,7 @@ t.test('a reader whose log left this one is told where', async t => {
     'before any talk of ranges'
   )
   const epochEnd = (leaderEpoch: number): unknown[] => {
-    const { errorCode, leaderEpoch: epoch, endOffset } = cluster.answer(
+    const { errorCode, leaderEpoch: epoch, endOffset } = cluster.respond(
       next,
       cluster.ask(next, { kind: 'epoch-end', leaderEpoch, currentLeaderEpoch: -1 })
     )
@@ -369,25 +369,25 @@ t.test('a reader that knows a later epoch begins anew only where no successor ca
       lastFetchedEpoch: term + 3
     })
   ]
-  const answers = async (asked: number[]): Promise<unknown[]> => {
+  const responses = async (requested: number[]): Promise<unknown[]> => {
     await cluster.until(
-      () => asked.every(correlation => cluster.answer(leader, correlation) !== undefined),
+      () => requested.every(correlation => cluster.respond(leader, correlation) !== undefined),
       'it is answered'
     )
-    return asked.map(correlation => cluster.answer(leader, correlation))
+    return requested.map(correlation => cluster.respond(leader, correlation))
   }
   const led = ask()
   t.same(
-    led.map(correlation => cluster.answer(leader, correlation)),
+    led.map(correlation => cluster.respond(leader, correlation)),
     [undefined, undefined],
     'the others are asked first'
   )
-  t.match(await answers(led), [
+  t.match(await responses(led), [
     { errorCode: 0, leaderEpoch: -1, endOffset: -1 },
     { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, diverging: null }
   ])
   cutOff(cluster, one, other)
-  t.match(await answers(ask()), [
+  t.match(await responses(ask()), [
     { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER },
     { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }
   ], 'which this one cannot know any more')
@@ -399,8 +399,8 @@ t.test('before a leader knows what was committed it tells no end of the log, and
   cutOff(cluster, other)
   cluster.links.lose = message =>
     message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 3)
-  const answered = cluster.produce(leader, ['x'])
-  await cluster.until(() => cluster.answer(leader, answered)?.errorCode === 0, 'it is committed')
+  const responded = cluster.produce(leader, ['x'])
+  await cluster.until(() => cluster.respond(leader, responded)?.errorCode === 0, 'it is committed')
   t.same([one.log.logEndOffset, one.replica.highWatermark], [4, 3], 'which the follower has, and does not know of')
   cluster.links.lose = message => message.kind === 'append-entries'
   leader.crash(false)
@@ -409,10 +409,10 @@ t.test('before a leader knows what was committed it tells no end of the log, and
   await cluster.until(() => one.replica.role === 'leader', 'it leads')
   t.notOk(one.replica.established)
   const latest = (): any =>
-    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }))
+    cluster.respond(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }))
   t.same([latest().errorCode, latest().offset], [ErrorCode.OFFSET_NOT_AVAILABLE, -1])
   t.match(
-    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 })),
+    cluster.respond(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 })),
     { errorCode: 0, offset: 0 }
   )
   t.match(
@@ -434,7 +434,7 @@ t.test('a replica of a single voter that is another answers at once that it does
   await cluster.until(() => second.isUp, 'it is there')
   const correlation = cluster.produce(second, ['x'])
   await cluster.run(5)
-  t.equal(cluster.answer(second, correlation)?.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  t.equal(cluster.respond(second, correlation)?.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   t.equal(cluster.fetch(second, 0)?.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   await done(cluster)
 })
@@ -572,20 +572,20 @@ t.test('all disks are full: what was committed is read on, writes get the error,
   const { cluster, leader: old } = await setUp()
   for (const node of cluster.live) node.disk.capacity = node.disk.usedBytes
   const lost = cluster.produce(old, ['x'.repeat(100_000)])
-  await cluster.until(() => cluster.live.every(({ log }) => log.refusal === 'full'), 'all are full')
-  t.equal(cluster.answer(old, lost).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await cluster.until(() => cluster.live.every(({ log }) => log.rejection === 'full'), 'all are full')
+  t.equal(cluster.respond(old, lost).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   await cluster.until(() => cluster.leader !== undefined, 'one leads all the same', 10_000)
   const leader = cluster.leader!
   t.ok(cluster.announcements(leader).some(({ term }) => term === leader.replica.term), 'and says so')
   t.match(cluster.fetch(leader, 0), { errorCode: 0, highWatermark: 3, plan: {} })
   t.match(cluster.fetch(leader, 3), { errorCode: 0, plan: null })
   for (const node of cluster.live) {
-    t.equal(cluster.answer(node, cluster.produce(node, ['y'])).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
+    t.equal(cluster.respond(node, cluster.produce(node, ['y'])).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
   }
   for (const node of cluster.live) node.disk.capacity = Infinity
   await cluster.fill(2)
   t.equal(
-    cluster.answer(
+    cluster.respond(
       cluster.leader!,
       cluster.ask(cluster.leader!, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })
     ).errorCode,
@@ -596,10 +596,10 @@ t.test('all disks are full: what was committed is read on, writes get the error,
 
 t.test("beyond the log's end: a leader says so once others confirm that it leads, and never when it has a successor", async t => {
   const { cluster, leader, one, other } = await setUp()
-  const asked = cluster.ask(leader, { kind: 'fetch', offset: 9, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })
-  t.equal(cluster.answer(leader, asked), undefined, 'not before it has asked')
-  await cluster.until(() => cluster.answer(leader, asked) !== undefined, 'others said yes')
-  t.match(cluster.answer(leader, asked), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, plan: null })
+  const requested = cluster.ask(leader, { kind: 'fetch', offset: 9, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })
+  t.equal(cluster.respond(leader, requested), undefined, 'not before it has asked')
+  await cluster.until(() => cluster.respond(leader, requested) !== undefined, 'others said yes')
+  t.match(cluster.respond(leader, requested), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, plan: null })
   cutOff(cluster, leader)
   await cluster.until(() => [one, other].some(({ replica }) => replica.role === 'leader'), 'a successor')
   // It is deposed and has not noticed: its clock stood still.
@@ -607,9 +607,9 @@ t.test("beyond the log's end: a leader says so once others confirm that it leads
   const lost = cluster.ask(leader, { kind: 'fetch', offset: 9, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })
   const gone = cluster.ask(leader, { kind: 'fetch', offset: 9, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })
   leader.tell({ kind: 'unwatch', replyTo: clientId, correlation: gone })
-  await cluster.until(() => cluster.answer(leader, lost) !== undefined, 'it has noticed')
-  t.equal(cluster.answer(leader, lost).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  t.equal(cluster.answer(leader, gone), undefined, 'nobody waits for this one')
+  await cluster.until(() => cluster.respond(leader, lost) !== undefined, 'it has noticed')
+  t.equal(cluster.respond(leader, lost).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  t.equal(cluster.respond(leader, gone), undefined, 'nobody waits for this one')
   await done(cluster)
 })
 
@@ -620,38 +620,38 @@ t.test('a producer goes on with the successor: the deposed leader, which misses 
   await cluster.until(() => [one, other].some(({ replica }) => replica.canAppend), 'a successor')
   const successor = [one, other].find(({ replica }) => replica.canAppend)!
   const first = cluster.produce(successor, ['a'], batch)
-  await cluster.until(() => cluster.answer(successor, first)?.errorCode === 0, 'it takes the first')
+  await cluster.until(() => cluster.respond(successor, first)?.errorCode === 0, 'it takes the first')
   t.equal(leader.replica.role, 'leader', 'its clock stood still')
   const second = cluster.produce(leader, ['b'], { ...batch, baseSequence: 1 })
-  await cluster.until(() => cluster.answer(leader, second) !== undefined, 'it has noticed')
-  t.equal(cluster.answer(leader, second).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await cluster.until(() => cluster.respond(leader, second) !== undefined, 'it has noticed')
+  t.equal(cluster.respond(leader, second).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   await done(cluster)
 })
 
 t.test('while it hands over nobody is sent away before it is known who leads next', async t => {
   const { cluster, leader, one } = await setUp()
-  const answered: Array<{ correlation: number, leaderKnown: boolean }> = []
-  const { length } = leader.answers
+  const responded: Array<{ correlation: number, leaderKnown: boolean }> = []
+  const { length } = leader.replies
   const before = cluster.produce(leader, ['under way'])
   leader.tell({ kind: 'transfer-leader', to: one.member })
   const during = [
     cluster.produce(leader, ['x']),
     cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })
   ]
-  t.ok(during.every(correlation => cluster.answer(leader, correlation) === undefined), 'they wait')
+  t.ok(during.every(correlation => cluster.respond(leader, correlation) === undefined), 'they wait')
   await cluster.until(() => {
-    for (const { correlation } of leader.answers.slice(length + answered.length)) {
-      answered.push({ correlation, leaderKnown: leader.replica.leader === one.member })
+    for (const { correlation } of leader.replies.slice(length + responded.length)) {
+      responded.push({ correlation, leaderKnown: leader.replica.leader === one.member })
     }
-    return answered.length === 3
+    return responded.length === 3
   }, 'all are answered')
   t.equal(one.replica.role, 'leader')
-  const codes = [before, ...during].map(correlation => cluster.answer(leader, correlation).errorCode)
+  const codes = [before, ...during].map(correlation => cluster.respond(leader, correlation).errorCode)
   t.ok([0, ErrorCode.NOT_LEADER_OR_FOLLOWER].includes(codes[0]))
   t.same(codes.slice(1), [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_LEADER_OR_FOLLOWER])
   t.ok(
-    answered.every(({ correlation, leaderKnown }) =>
-      leaderKnown || cluster.answer(leader, correlation).errorCode === 0
+    responded.every(({ correlation, leaderKnown }) =>
+      leaderKnown || cluster.respond(leader, correlation).errorCode === 0
     ),
     'when the next one is known'
   )
@@ -663,8 +663,8 @@ t.test('a hand-over that comes to nothing: what waited is written', async t => {
   cutOff(cluster, one)
   leader.tell({ kind: 'transfer-leader', to: one.member })
   const waits = cluster.produce(leader, ['x'])
-  await cluster.until(() => cluster.answer(leader, waits) !== undefined, 'it is answered')
-  t.match(cluster.answer(leader, waits), { errorCode: 0, baseOffset: 3 })
+  await cluster.until(() => cluster.respond(leader, waits) !== undefined, 'it is answered')
+  t.match(cluster.respond(leader, waits), { errorCode: 0, baseOffset: 3 })
   t.equal(leader.replica.role, 'leader')
   await done(cluster)
 })
@@ -685,21 +685,21 @@ t.test('a partition alone whose vote cannot be written answers all the same', as
   await cluster.until(() => only.isUp, 'it is there')
   const held = [cluster.produce(only, ['x']), cluster.produce(only, ['y'])]
   await cluster.run(5000)
-  t.same(held.map(correlation => cluster.answer(only, correlation)), [undefined, undefined], 'it may go well yet')
+  t.same(held.map(correlation => cluster.respond(only, correlation)), [undefined, undefined], 'it may go well yet')
   await cluster.run(10_000)
-  t.same(held.map(correlation => cluster.answer(only, correlation)?.errorCode), [
+  t.same(held.map(correlation => cluster.respond(only, correlation)?.errorCode), [
     ErrorCode.NOT_LEADER_OR_FOLLOWER,
     ErrorCode.NOT_LEADER_OR_FOLLOWER
   ])
   t.equal(
-    cluster.answer(only, cluster.produce(only, ['z'])).errorCode,
+    cluster.respond(only, cluster.produce(only, ['z'])).errorCode,
     ErrorCode.NOT_LEADER_OR_FOLLOWER,
     'later ones at once'
   )
   only.disk.fault = undefined
   await cluster.until(() => only.replica.canAppend, 'the disk works again')
   const late = cluster.produce(only, ['late'])
-  await cluster.until(() => cluster.answer(only, late)?.errorCode === 0, 'and takes it')
+  await cluster.until(() => cluster.respond(only, late)?.errorCode === 0, 'and takes it')
   await done(cluster)
 })
 
@@ -708,8 +708,8 @@ t.test('who hands over and finds no successor does not hold its clients for long
   leader.tell({ kind: 'transfer-leader', to: one.member })
   const waits = cluster.produce(leader, ['x'])
   cutOff(cluster, leader, one, other)
-  await cluster.until(() => cluster.answer(leader, waits) !== undefined, 'it is answered')
-  t.match(cluster.answer(leader, waits), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  await cluster.until(() => cluster.respond(leader, waits) !== undefined, 'it is answered')
+  t.match(cluster.respond(leader, waits), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   await done(cluster)
 })
 
@@ -720,10 +720,10 @@ t.test('a consumer that waits gets what is committed as soon as the leader has i
   cluster.produce(leader, ['x'])
   await cluster.until(() => leader.replica.highWatermark === 4, 'the others have it')
   t.equal(leader.log.durableEndOffset, 3)
-  t.equal(cluster.answer(leader, waiting), undefined, 'there is nothing to give yet')
-  await cluster.until(() => cluster.answer(leader, waiting) !== undefined, 'it is told')
-  t.match(cluster.answer(leader, waiting), { errorCode: 0, highWatermark: 4 })
-  t.ok(cluster.answer(leader, waiting).plan.bytes > 0)
+  t.equal(cluster.respond(leader, waiting), undefined, 'there is nothing to give yet')
+  await cluster.until(() => cluster.respond(leader, waiting) !== undefined, 'it is told')
+  t.match(cluster.respond(leader, waiting), { errorCode: 0, highWatermark: 4 })
+  t.ok(cluster.respond(leader, waiting).plan.bytes > 0)
   leader.disk.delayMs = () => 0
   await done(cluster)
 })
@@ -736,11 +736,11 @@ t.test('what a majority has no room for is refused before long, and not stored a
   const waits = cluster.produce(leader, [large])
   await cluster.run(40_000)
   t.equal(leader.replica.role, 'leader')
-  t.equal(cluster.answer(leader, waits), undefined)
-  t.equal(cluster.answer(leader, cluster.produce(leader, [large])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+  t.equal(cluster.respond(leader, waits), undefined)
+  t.equal(cluster.respond(leader, cluster.produce(leader, [large])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
   t.equal(leader.log.logEndOffset, 4)
   for (const { disk } of [one, other]) disk.capacity = Infinity
-  await cluster.until(() => cluster.answer(leader, waits) !== undefined, 'there is room again')
+  await cluster.until(() => cluster.respond(leader, waits) !== undefined, 'there is room again')
   await cluster.run(200)
   t.equal((await cluster.call(cluster.leader!, { kind: 'append', acks: -1, records: batchOf(1, 10) })).errorCode, 0)
   await done(cluster)
@@ -833,7 +833,7 @@ t.test('a voter whose log was removed does not help to elect who lacks what was 
   await other.stop()
   const sent = ['a', 'b', 'c', 'd'].map(value => cluster.produce(leader, [value]))
   await cluster.until(
-    () => sent.every(correlation => cluster.answer(leader, correlation)?.errorCode === 0),
+    () => sent.every(correlation => cluster.respond(leader, correlation)?.errorCode === 0),
     'two of three have them'
   )
   await one.stop()

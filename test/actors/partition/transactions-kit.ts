@@ -35,13 +35,13 @@ export class TransactionCluster extends PartitionCluster {
   }
 
   /** What its coordinators were asked. */
-  questions (node: Replying): AskLeader[] {
+  requests (node: Replying): AskLeader[] {
     return node.told.filter((message): message is AskLeader => message.kind === 'ask-leader')
   }
 
   /** The coordinator answers the newest question. */
   join (node: Replying, number: number, more: Partial<TransactionJoined> = {}): void {
-    const { correlation } = this.questions(node).at(-1)!
+    const { correlation } = this.requests(node).at(-1)!
     node.tell(
       {
         kind: 'transaction-joined',
@@ -56,10 +56,10 @@ export class TransactionCluster extends PartitionCluster {
 
   /** All coordinators answer who were asked for an outcome; those that are not in `known` have never heard of the transaction. */
   tellOutcome (node: Replying, known: Readonly<Record<number, Partial<OutcomeKnown>>> = {}): void {
-    const asked = this.questions(node).filter(({ question }) => question.kind === 'find-outcome').slice(
+    const requested = this.requests(node).filter(({ body }) => body.kind === 'find-outcome').slice(
       -transactionsTopic.partitions
     )
-    for (const [index, { correlation }] of asked.entries()) {
+    for (const [index, { correlation }] of requested.entries()) {
       node.tell(
         {
           kind: 'outcome-known',
@@ -83,9 +83,9 @@ export class TransactionCluster extends PartitionCluster {
   }
 
   async errorOf (node: Replying, correlation: number): Promise<number> {
-    await this.until(() => this.answer(node, correlation) !== undefined, 'an answer')
-    const answer = this.answer(node, correlation)
-    return answer.kind === 'markers-written' ? (answer as MarkersWritten).errorCodes[0]! : answer.errorCode
+    await this.until(() => this.respond(node, correlation) !== undefined, 'an answer')
+    const reply = this.respond(node, correlation)
+    return reply.kind === 'markers-written' ? (reply as MarkersWritten).errorCodes[0]! : reply.errorCode
   }
 
   /** Begins transaction `number` with one batch. */

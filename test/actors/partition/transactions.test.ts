@@ -1,6 +1,6 @@
 /** Transactions at a partition's leader: whose batches it takes, when it asks their coordinator, and which markers it writes. */
 import t from 'tap'
-import { JoinRoom } from '../../../src/actors/partition/join-room.ts'
+import { JoinCapacity } from '../../../src/actors/partition/join-room.ts'
 import { Transactions } from '../../../src/actors/partition/transactions.ts'
 import { hangingPace } from '../../../src/actors/participants/outcomes.ts'
 import type { TransactionJoined } from '../../../src/actors/transactions/messages.ts'
@@ -13,10 +13,10 @@ t.test('the first batch of a transaction waits for the coordinator, the others b
   const { cluster, leader } = await setUp()
   const first = [0, 1, 2].map(sequence => cluster.write(leader, { sequence, acks: 1 }))
   await cluster.run(100)
-  t.same(first.map(correlation => cluster.answer(leader, correlation)), [undefined, undefined, undefined])
-  t.match(cluster.questions(leader), [{
+  t.same(first.map(correlation => cluster.respond(leader, correlation)), [undefined, undefined, undefined])
+  t.match(cluster.requests(leader), [{
     place: { transactionalId: 'orders' },
-    question: {
+    body: {
       kind: 'join-transaction',
       transactionalId: 'orders',
       producerId: 7,
@@ -28,21 +28,21 @@ t.test('the first batch of a transaction waits for the coordinator, the others b
   const from = leader.log.logEndOffset
   cluster.join(leader, 1)
   for (const correlation of first) t.equal(await cluster.errorOf(leader, correlation), ErrorCode.NONE)
-  t.same(first.map(correlation => cluster.answer(leader, correlation).baseOffset - from), [0, 1, 2])
+  t.same(first.map(correlation => cluster.respond(leader, correlation).baseOffset - from), [0, 1, 2])
   t.equal(await cluster.errorOf(leader, cluster.write(leader, { sequence: 3 })), ErrorCode.NONE)
-  t.equal(cluster.questions(leader).length, 1)
+  t.equal(cluster.requests(leader).length, 1)
   await done(cluster)
 })
 
 t.test('what a zombie is told does not reach its successor', async t => {
   const { cluster, leader } = await setUp()
   const zombies = [0, 1].map(sequence => cluster.write(leader, { sequence }))
-  const [question] = cluster.questions(leader)
+  const [request] = cluster.requests(leader)
   const successor = cluster.write(leader, { epoch: 1 })
   cluster.join(leader, 4)
   leader.tell({
     kind: 'transaction-joined',
-    correlation: question!.correlation,
+    correlation: request!.correlation,
     errorCode: ErrorCode.PRODUCER_FENCED,
     number: 0,
     missing: []
@@ -52,25 +52,25 @@ t.test('what a zombie is told does not reach its successor', async t => {
   }
   t.equal(await cluster.errorOf(leader, successor), ErrorCode.NONE)
   t.equal(await cluster.errorOf(leader, cluster.write(leader)), ErrorCode.INVALID_PRODUCER_EPOCH)
-  t.equal(cluster.questions(leader).length, 2, 'the partition knows the higher epoch')
+  t.equal(cluster.requests(leader).length, 2, 'the partition knows the higher epoch')
   cluster.write(leader, { adds: true })
-  t.equal(cluster.questions(leader).length, 3, 'newer clients are told why')
+  t.equal(cluster.requests(leader).length, 3, 'newer clients are told why')
   await done(cluster)
 })
 
 t.test('no answer, a coordinator that cannot, a partition that takes no part', async t => {
   const { cluster, leader } = await setUp()
-  const unanswered = cluster.write(leader)
+  const outstanding = cluster.write(leader)
   await cluster.run(6500)
-  t.equal(await cluster.errorOf(leader, unanswered), ErrorCode.NOT_ENOUGH_REPLICAS)
+  t.equal(await cluster.errorOf(leader, outstanding), ErrorCode.NOT_ENOUGH_REPLICAS)
   const cases: ReadonlyArray<readonly [Partial<TransactionJoined>, number]> = [
     [{ errorCode: ErrorCode.NOT_COORDINATOR }, ErrorCode.NOT_ENOUGH_REPLICAS],
     [{ errorCode: ErrorCode.CONCURRENT_TRANSACTIONS }, ErrorCode.CONCURRENT_TRANSACTIONS],
     [{ missing: [['000102030405060708090a0b0c0d0e0f' as never, [0]]] }, ErrorCode.TRANSACTION_ABORTABLE]
   ]
-  for (const [answer, expected] of cases) {
+  for (const [reply, expected] of cases) {
     const correlation = cluster.write(leader)
-    cluster.join(leader, 1, answer)
+    cluster.join(leader, 1, reply)
     t.equal(await cluster.errorOf(leader, correlation), expected)
   }
   await done(cluster)
@@ -82,7 +82,7 @@ t.test('a yes that is older than the marker is none', async t => {
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 5)), ErrorCode.NONE)
   cluster.join(leader, 5)
   await cluster.run(10)
-  t.equal(cluster.questions(leader).length, 2, 'it asks again')
+  t.equal(cluster.requests(leader).length, 2, 'it asks again')
   cluster.join(leader, 5, { errorCode: ErrorCode.INVALID_TXN_STATE })
   t.equal(await cluster.errorOf(leader, batch), ErrorCode.INVALID_TXN_STATE)
   const next = cluster.write(leader)
@@ -152,20 +152,20 @@ t.test('batches outside of transactions, and without an id', async t => {
 
 t.test('batches wait in bounded room, one however large it is', async t => {
   const { cluster, leader } = await setUp()
-  const room = cluster.joinRoom
+  const room = cluster.joinCapacity
   const large = cluster.write(leader, { records: [{ value: 'x'.repeat(1_040_000) }] })
   t.equal(
     await cluster.errorOf(leader, cluster.write(leader, { producerId: 8, records: [{ value: 'x'.repeat(10_000) }] })),
     ErrorCode.NOT_ENOUGH_REPLICAS
   )
-  t.equal(cluster.questions(leader).length, 1)
+  t.equal(cluster.requests(leader).length, 1)
   cluster.join(leader, 1)
   t.equal(await cluster.errorOf(leader, large), ErrorCode.NONE)
   cluster.write(leader, { producerId: 8, records: [{ value: 'x'.repeat(1_040_000) }] })
   await done(cluster)
   t.ok(room.take(1 << 20), 'a partition that closes gives its room back')
   t.notOk(room.take(1))
-  const many = new JoinRoom(1 << 20)
+  const many = new JoinCapacity(1 << 20)
   t.equal(Array.from({ length: 2000 }, () => many.take(1)).filter(taken => taken).length, 1000)
 })
 
@@ -192,7 +192,7 @@ t.test('a leader that is cut off: what waits is refused, its marker is taken bac
   await cluster.run(10)
   t.equal(leader.state.transactions!.openCount, 0)
   t.same(
-    [marker, again].map(correlation => cluster.answer(leader, correlation)),
+    [marker, again].map(correlation => cluster.respond(leader, correlation)),
     [undefined, undefined],
     'it is not committed'
   )
@@ -203,7 +203,7 @@ t.test('a leader that is cut off: what waits is refused, its marker is taken bac
   const next = await cluster.elected()
   t.not(next.member, leader.member)
   t.equal(await cluster.errorOf(next, cluster.write(next, { sequence: 1 })), ErrorCode.NONE)
-  t.equal(cluster.questions(next).length, 0)
+  t.equal(cluster.requests(next).length, 0)
   cluster.links.apart.clear()
   await cluster.even()
   const open = cluster.live.map((
@@ -221,7 +221,7 @@ t.test('a leader that is cut off: what waits is refused, its marker is taken bac
   await cluster.even()
   await cluster.run(100)
   t.same(
-    cluster.live.map(({ state, log }) => state.transactions!.stableEnd(log.logEndOffset)),
+    cluster.live.map(({ state, log }) => state.transactions!.lastStableOffset(log.logEndOffset)),
     cluster.live.map(({ log }) => log.logEndOffset)
   )
   t.same(cluster.live.map(({ state }) => state.transactions!.abortedCount), [1, 1, 1])
@@ -256,10 +256,10 @@ t.test('a new leader that knows nothing else of the producer asks which transact
   const [from] = [next.state.transactions!.openFrom(7)]
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NOT_ENOUGH_REPLICAS)
   t.same(
-    cluster.questions(next).map(({ place }) => place),
+    cluster.requests(next).map(({ place }) => place),
     Array.from({ length: transactionsTopic.partitions }, (_, transactions) => ({ transactions }))
   )
-  t.match(cluster.questions(next)[0]!.question, { kind: 'find-outcome', producerId: 7, epoch: 0 })
+  t.match(cluster.requests(next)[0]!.body, { kind: 'find-outcome', producerId: 7, epoch: 0 })
   cluster.tellOutcome(next, { 3: { errorCode: ErrorCode.NOT_COORDINATOR }, 5: { outcome: 'open', number: 2 } })
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NONE, 'late')
   t.equal(next.state.transactions!.openFrom(7), from)
@@ -279,19 +279,18 @@ t.test('a transaction that hangs ends as its coordinator says; if all are certai
   const { cluster, leader } = await setUp()
   for (const producerId of [7, 8, 9]) await cluster.begin(leader, 4, { producerId })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 4, { producerId: 9 })), ErrorCode.NONE)
-  const asked = (): number =>
-    cluster.questions(leader).filter(({ question }) => question.kind === 'find-outcome').length
-  await cluster.until(() => asked() === 2 * transactionsTopic.partitions, 'it asks for both', 100_000)
+  const requested = (): number => cluster.requests(leader).filter(({ body }) => body.kind === 'find-outcome').length
+  await cluster.until(() => requested() === 2 * transactionsTopic.partitions, 'it asks for both', 100_000)
   cluster.tellOutcome(leader, { 0: { errorCode: ErrorCode.NOT_COORDINATOR } })
   await cluster.run(6000)
   t.equal(leader.state.transactions!.openCount, 2, 'one was not certain, the others did not answer')
-  await cluster.until(() => asked() === 4 * transactionsTopic.partitions, 'it asks again', 100_000)
+  await cluster.until(() => requested() === 4 * transactionsTopic.partitions, 'it asks again', 100_000)
   cluster.tellOutcome(leader)
   await cluster.run(10)
   t.equal(leader.state.transactions!.openFrom(8), undefined)
   t.match(leader.state.producers.endedOf(8), { number: 4, epoch: 0 })
   t.same(cluster.lost, [8])
-  await cluster.until(() => asked() === 5 * transactionsTopic.partitions, 'it asks again', 100_000)
+  await cluster.until(() => requested() === 5 * transactionsTopic.partitions, 'it asks again', 100_000)
   cluster.tellOutcome(leader, { 15: { outcome: 'committed', number: 4, markerEpoch: 1 } })
   await cluster.run(10)
   t.match(leader.state.producers.endedOf(7), { number: 4, epoch: 1 })
@@ -308,7 +307,7 @@ t.test('a new leader asks about inherited transactions at its first check, so re
   await leader.stop()
   leader.start()
   await cluster.until(
-    () => cluster.questions(leader).some(({ question }) => question.kind === 'find-outcome'),
+    () => cluster.requests(leader).some(({ body }) => body.kind === 'find-outcome'),
     'it asks',
     40_000
   )
@@ -354,14 +353,14 @@ t.test('an operator aborts a transaction, unless a coordinator knows better', as
     [{ 3: { errorCode: ErrorCode.NOT_COORDINATOR } }, ErrorCode.COORDINATOR_NOT_AVAILABLE]
   ] as const
   for (const [known, errorCode] of cases) {
-    const asked = [abort(), abort()]
+    const sent = [abort(), abort()]
     cluster.tellOutcome(leader, known)
-    for (const correlation of asked) t.equal(await cluster.errorOf(leader, correlation), errorCode)
+    for (const correlation of sent) t.equal(await cluster.errorOf(leader, correlation), errorCode)
     t.equal(leader.state.transactions!.openCount, 1)
   }
-  const asked = abort()
+  const requested = abort()
   cluster.tellOutcome(leader)
-  t.equal(await cluster.errorOf(leader, asked), ErrorCode.NONE)
+  t.equal(await cluster.errorOf(leader, requested), ErrorCode.NONE)
   t.same([leader.state.transactions!.openCount, leader.state.transactions!.abortedCount, cluster.lost], [0, 1, [7]])
   await cluster.begin(leader, 3, { epoch: 2 })
   const committed = abort({ epoch: 2 })
@@ -389,7 +388,7 @@ t.test('with too many aborted transactions in memory no new ones are taken, and 
   for (const producerId of [8, 9]) {
     t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId })), ErrorCode.NOT_ENOUGH_REPLICAS)
   }
-  t.equal(cluster.refusals, 1)
+  t.equal(cluster.rejections, 1)
   t.equal(await cluster.errorOf(leader, cluster.write(leader, { sequence: 1 })), ErrorCode.NONE, 'the open one goes on')
   await done(cluster)
 })
@@ -407,8 +406,8 @@ t.test('what has ended behind a transaction that stays open is forgotten', async
     return transactions.snapshot(true)[1].length
   })
   t.same(sizes, [5, 5], 'the open one alone')
-  t.equal(transactions.stableEnd(Infinity), 0)
+  t.equal(transactions.lastStableOffset(Infinity), 0)
   transactions.ended(1, 0, transactions.settledEnd, true)
   transactions.settle(transactions.settledEnd + 1)
-  t.equal(transactions.stableEnd(1e9), 1e9)
+  t.equal(transactions.lastStableOffset(1e9), 1e9)
 })

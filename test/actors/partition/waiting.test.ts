@@ -25,16 +25,16 @@ t.test('appends are answered in their order, up to the high watermark, each once
             model.push(end)
           }
         } else {
-          const answered: number[] = []
+          const responded: number[] = []
           waiting.take(step.take, (replyTo, correlation, baseOffset) => {
             if (replyTo !== 5 || baseOffset !== correlation - 1) throw new Error('mixed up')
-            answered.push(correlation)
+            responded.push(correlation)
           })
           const expected = model.splice(
             0,
             model.findIndex(end => end > step.take) === -1 ? model.length : model.findIndex(end => end > step.take)
           )
-          if (JSON.stringify(answered) !== JSON.stringify(expected)) return false
+          if (JSON.stringify(responded) !== JSON.stringify(expected)) return false
         }
       }
       return waiting.count === model.length

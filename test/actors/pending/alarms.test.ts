@@ -17,7 +17,7 @@ class Leader {
   readonly wheel = new TimingWheelActor(() => this.nowMs, 0)
   readonly alarms = new Alarms(2 as ActorId, () => this.rows)
   readonly rang: number[] = []
-  looks = 0
+  checks = 0
   #id = 0
   #mail: object[] = []
   readonly #out = {
@@ -39,7 +39,7 @@ class Leader {
     const row = this.rows.set(this.#id++, {
       due: dueMs,
       state: RowState.waiting,
-      ownId: '',
+      idempotencyKey: '',
       priority: 0,
       attempts: 0,
       token: 0
@@ -71,7 +71,7 @@ class Leader {
   }
 
   #told ({ items, nowMs }: { items: number[], nowMs: number }): void {
-    if (items.includes(2 ** 32 - 1)) this.looks++
+    if (items.includes(2 ** 32 - 1)) this.checks++
     this.alarms.rang(items, nowMs)
     for (const row of items) {
       if (row >= this.rows.end || this.rows.state(row) === 0 || this.rows.due(row) > nowMs) continue
@@ -145,7 +145,7 @@ t.test('messages that are due just behind what the wheel knows do not lead to a 
     leader.settle()
     leader.nowMs++
   }
-  t.ok(leader.looks < 5, `${leader.looks} looks`)
+  t.ok(leader.checks < 5, `${leader.checks} looks`)
 })
 
 t.test('none of those that are overdue by many days is forgotten', async t => {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { deliveryLimits } from '../../../src/actors/pending/deliveries.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
-import { roomLimits } from '../../../src/actors/pending/room.ts'
+import { spaceLimits } from '../../../src/actors/pending/room.ts'
 import { windowLimits } from '../../../src/actors/pending/write-window.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
@@ -21,7 +21,7 @@ const hourMs = 3_600_000
 const large = 'x'.repeat(250_000)
 const timing = { tickMs: 500 }
 const stays = (i: number): boolean => i % 1000 === 999
-roomLimits.floorBytesMin = 8 * mib
+spaceLimits.floorBytesMin = 8 * mib
 windowLimits.threadBytesMax = 4 * mib
 
 async function totals (cluster: PartitionCluster, leader: Replying): Promise<{ pending: number, delivered: number }> {
@@ -55,8 +55,8 @@ for (const [order, stepMs] of [['oldest', 1], ['newest', -1]] as const) {
     let least = Infinity
     const isShort = (): boolean => (least = Math.min(least, disk.capacity - disk.usedBytes)) < 4 * mib
     await cluster.until(isShort, 'deliveries reach the reserve')
-    const refused = await cluster.call(leader, ask('commit', prepared))
-    t.match(refused, { messages: [{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }] }, 'a commit is answered meanwhile')
+    const rejected = await cluster.call(leader, ask('commit', prepared))
+    t.match(rejected, { messages: [{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }] }, 'a commit is answered meanwhile')
     for (let seconds = 0; seconds < 120 && (await totals(cluster, leader)).pending > 1; seconds++) {
       for (let i = 0; i < 10; i++) {
         await cluster.run(100)
@@ -78,7 +78,7 @@ t.test('deliveries hold a limited number of bytes while the disk is slow', async
   cluster.aheadMs = hourMs
   let most = 0
   await cluster.until(() => {
-    most = Math.max(most, leader.log.pendingBytes)
+    most = Math.max(most, leader.log.unflushedBytes)
     return leader.log.bytes > 2 * 48 * large.length
   }, 'all are delivered')
   t.ok(most <= windowLimits.threadBytesMax, `${most} bytes`)
@@ -92,7 +92,7 @@ t.test('after a burst the rows take little memory, and the messages that outlive
   await put(cluster, leader, ...burst)
   await cluster.run(40_000)
   t.same(tables().map(({ end }) => end), [6, 6])
-  const cancel = { kind: 'pending-ask', action: 'cancel', messages: [{ offset: -1, ownId: '4999' }] }
+  const cancel = { kind: 'pending-command', action: 'cancel', messages: [{ offset: -1, ownId: '4999' }] }
   t.match(await cluster.call(leader, cancel), { messages: [{ state: PendingStatus.cancelled }] })
   await cluster.run(21_000)
   t.same(values(leader).filter(value => value !== ''), ['999', '1999', '2999', '3999', '5999'])
@@ -135,7 +135,7 @@ t.test('commits are delivered even if they alone make more rows busy than delive
     deliveryLimits.busyRowsMax = busyRowsMax
   })
   const messages = offsets.map(offset => ({ offset, ownId: null }))
-  const committed = await cluster.call(leader, { kind: 'pending-ask', action: 'commit', messages })
+  const committed = await cluster.call(leader, { kind: 'pending-command', action: 'commit', messages })
   t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })
   await done(cluster)
 })

@@ -41,7 +41,7 @@ t.test('the next leader takes the decision, and what the one before it could not
   const committed = await cluster.call(next, ask('commit', b))
   t.match(committed, { messages: [{ state: PendingStatus.delivered }] })
   await rejoin(cluster, leader)
-  t.match(late.map(question => cluster.answer(leader, question)), [
+  t.match(late.map(request => cluster.respond(leader, request)), [
     { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER },
     { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
   ])
@@ -82,24 +82,24 @@ t.test('the number of checks goes on with the next leader, until a message is in
     messages: [{ offset, state: PendingStatus.inDoubt }]
   })
   await rejoin(cluster, leader)
-  t.match(cluster.answer(leader, waiting), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  t.match(cluster.respond(leader, waiting), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   t.match(await cluster.call(next, ask('commit', offset)), { messages: [{ state: PendingStatus.delivered }] })
   await done(cluster)
 })
 
 t.test('who waits is told to go on waiting somewhere else', async t => {
   const { cluster, leader } = await setUp()
-  const question = cluster.ask(leader, poll)
+  const request = cluster.ask(leader, poll)
   await cluster.run(100)
-  t.equal(cluster.answer(leader, question), undefined)
-  leader.tell({ kind: 'half-poll-end', group: 'shop', replyTo: 5, correlation: question })
+  t.equal(cluster.respond(leader, request), undefined)
+  leader.tell({ kind: 'half-poll-end', group: 'shop', replyTo: 5, correlation: request })
   await cluster.run(1)
-  t.match(cluster.answer(leader, question), { errorCode: ErrorCode.NONE, messages: [] })
+  t.match(cluster.respond(leader, request), { errorCode: ErrorCode.NONE, messages: [] })
   t.match(await cluster.call(cluster.followers[0]!, poll), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   const many = Array.from({ length: 1001 }, () => cluster.ask(leader, poll))
   await cluster.run(1)
-  t.match(cluster.answer(leader, many.at(-1)!), { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED })
-  t.equal(cluster.answer(leader, many.at(-2)!), undefined)
+  t.match(cluster.respond(leader, many.at(-1)!), { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED })
+  t.equal(cluster.respond(leader, many.at(-2)!), undefined)
   await done(cluster)
 })
 
@@ -113,8 +113,8 @@ t.test('a wheel that says again what is due while a check is being written makes
   await cluster.run(200)
   const next = cluster.ask(leader, poll)
   await cluster.run(200)
-  t.equal(cluster.answer(leader, next), undefined)
-  await cluster.until(() => cluster.answer(leader, next) !== undefined, 'a second later')
+  t.equal(cluster.respond(leader, next), undefined)
+  await cluster.until(() => cluster.respond(leader, next) !== undefined, 'a second later')
   await done(cluster)
 })
 
@@ -123,13 +123,13 @@ t.test('a decision waits for a check that is being written, and stands', async t
   const offset = await prepare(cluster, leader, 'shop/a')
   for (const { disk } of cluster.live) disk.delayMs = () => 50
   const check = cluster.ask(leader, poll)
-  await cluster.until(() => cluster.answer(leader, check) !== undefined, 'it is checked')
+  await cluster.until(() => cluster.respond(leader, check) !== undefined, 'it is checked')
   const decisions = [cluster.ask(leader, ask('roll-back', offset)), cluster.ask(leader, ask('commit', offset))]
   await cluster.until(
-    () => decisions.every(question => cluster.answer(leader, question) !== undefined),
+    () => decisions.every(request => cluster.respond(leader, request) !== undefined),
     'both are answered'
   )
-  t.match(decisions.map(question => cluster.answer(leader, question)), [
+  t.match(decisions.map(request => cluster.respond(leader, request)), [
     { messages: [{ state: PendingStatus.rolledBack }] },
     { messages: [{ state: PendingStatus.rolledBack }] }
   ])
@@ -143,12 +143,12 @@ t.test('with full disks nothing is decided, and everything once there is room', 
   const offset = await prepare(cluster, leader, 'shop/a', value)
   await cluster.even()
   for (const { disk } of cluster.live) disk.capacity = disk.usedBytes
-  const refused = await cluster.call(leader, ask('commit', offset))
-  t.ok(refused.errorCode !== ErrorCode.NONE || refused.messages[0].errorCode !== ErrorCode.NONE)
+  const rejected = await cluster.call(leader, ask('commit', offset))
+  t.ok(rejected.errorCode !== ErrorCode.NONE || rejected.messages[0].errorCode !== ErrorCode.NONE)
   t.same(values(leader), [])
   for (const { disk } of cluster.live) disk.capacity = Infinity
   await cluster.elected()
-  await cluster.until(() => cluster.live.every(({ log }) => log.refusal === undefined), 'all write again')
+  await cluster.until(() => cluster.live.every(({ log }) => log.rejection === undefined), 'all write again')
   const next = await cluster.elected()
   t.match(await cluster.call(next, ask('commit', offset)), { messages: [{ state: PendingStatus.delivered }] })
   await cluster.even()
@@ -177,7 +177,7 @@ t.test('a message that the wheel names twice in a turn is put in doubt by one en
   const commits = [cluster.ask(leader, ask('commit', offset)), cluster.ask(leader, ask('commit', offset))]
   await cluster.run(100)
   const delivered = { messages: [{ errorCode: ErrorCode.NONE, state: PendingStatus.delivered }] }
-  t.match(commits.map(commit => cluster.answer(leader, commit)), [delivered, delivered])
+  t.match(commits.map(commit => cluster.respond(leader, commit)), [delivered, delivered])
   t.same(values(leader), ['shop/a'])
   await done(cluster)
 })

@@ -1,5 +1,5 @@
 /** Delayed messages of a partition with replicas on three brokers. */
-import type { PendingAsk } from '../../../src/actors/partition/messages.ts'
+import type { PendingCommand } from '../../../src/actors/partition/messages.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { isControl } from '../../../src/record/record-batch.ts'
 import { recordsIn } from '../../broker/requests.ts'
@@ -33,8 +33,8 @@ export async function put (cluster: PartitionCluster, node: Replying, ...records
   return records.map((_, i) => baseOffset + i)
 }
 
-export const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({
-  kind: 'pending-ask',
+export const ask = (action: PendingCommand['action'], offset: number, dueMs?: number): object => ({
+  kind: 'pending-command',
   action,
   messages: [{ offset, ownId: null, dueMs }]
 })

@@ -16,8 +16,8 @@ t.test('a leader that does not know yet what was committed before refuses questi
   const next = (): typeof leader | undefined =>
     cluster.live.find(node => node !== leader && node.replica.role === 'leader')
   await cluster.until(() => next() !== undefined, 'another leads')
-  const question = cluster.ask(next()!, ask('query', offset!))
-  t.match(cluster.answer(next()!, question), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  const request = cluster.ask(next()!, ask('query', offset!))
+  t.match(cluster.respond(next()!, request), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   cluster.links.lose = () => false
   await cluster.until(() => next()?.replica.established === true, 'it knows')
   t.match(await cluster.call(next()!, ask('query', offset!)), { messages: [{ state: PendingStatus.waiting }] })
@@ -30,20 +30,20 @@ t.test('who waits while the lead is handed over is told when that is over', asyn
   await cluster.even()
   const [one, other] = cluster.followers
   // Nobody confirms that it leads: the question waits.
-  cluster.links.lose = ({ kind }) => kind === 'heartbeat-answered'
+  cluster.links.lose = ({ kind }) => kind === 'heartbeat-response'
   cluster.links.delayMs = ({ kind }) => kind === 'append-entries' ? 50 : 0.5
-  const question = cluster.ask(leader, ask('cancel', offset!))
+  const request = cluster.ask(leader, ask('cancel', offset!))
   leader.tell({ kind: 'transfer-leader', to: one!.member })
   await cluster.until(() => leader.replica.role !== 'leader', 'it leads no more')
   t.equal(leader.replica.leader, 0, 'it does not know yet who does')
   leader.tell({ kind: 'wheel-due', items: [0], nowMs: 0 })
   cluster.links.lose = () => false
-  await cluster.until(() => cluster.answer(leader, question) !== undefined, 'it is answered')
+  await cluster.until(() => cluster.respond(leader, request) !== undefined, 'it is answered')
   await cluster.until(
     () => [one, other].some(node => node!.replica.role === 'leader' && node!.replica.established),
     'another leads'
   )
-  t.match(cluster.answer(leader, question), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  t.match(cluster.respond(leader, request), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   await done(cluster)
 })
 

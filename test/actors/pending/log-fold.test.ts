@@ -1,11 +1,11 @@
 import t from 'tap'
 import type { Term } from '../../../src/base/domain/ids.ts'
-import { foldLimits } from '../../../src/actors/pending/log-fold.ts'
+import { replayLimits } from '../../../src/actors/pending/log-fold.ts'
 import { PendingMessages } from '../../../src/actors/pending/pending-messages.ts'
 import { Site } from './model/site.ts'
 
 t.test('a file of rows that was read before the log was cut is not taken: bodies may stand elsewhere since', async t => {
-  foldLimits.unsavedBytesMax = 0
+  replayLimits.unsavedBytesMax = 0
   const site = new Site(PendingMessages, 1)
   const arrive = (): void => {
     while (site.bag.length > 0) site.receive(0)

@@ -1,7 +1,7 @@
 /** Delayed messages of a partition with replicas on three brokers. */
 import t from 'tap'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
-import type { PendingAsk } from '../../../src/actors/partition/messages.ts'
+import type { PendingCommand } from '../../../src/actors/partition/messages.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { PartitionCluster, type Replying } from '../partition/replicated-kit.ts'
@@ -27,8 +27,8 @@ async function put (cluster: PartitionCluster, node: Replying, ...records: Recor
   return records.map((_, i) => baseOffset + i)
 }
 
-const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({
-  kind: 'pending-ask',
+const ask = (action: PendingCommand['action'], offset: number, dueMs?: number): object => ({
+  kind: 'pending-command',
   action,
   messages: [{ offset, ownId: null, dueMs }]
 })
@@ -60,14 +60,14 @@ t.test('who wants a message that somebody else changes gets it after that', asyn
   const [offset] = await put(cluster, leader, later('x', 10_000))
   const dueMs = cluster.scheduler.clock.wallMs() + 20_000
   for (const { disk } of cluster.live) disk.delayMs = () => 50
-  const questions = [cluster.ask(leader, ask('reschedule', offset!, dueMs))]
+  const queries = [cluster.ask(leader, ask('reschedule', offset!, dueMs))]
   await cluster.run(20)
-  questions.push(cluster.ask(leader, ask('cancel', offset!)))
+  queries.push(cluster.ask(leader, ask('cancel', offset!)))
   await cluster.until(
-    () => questions.every(question => cluster.answer(leader, question) !== undefined),
+    () => queries.every(request => cluster.respond(leader, request) !== undefined),
     'both are answered'
   )
-  t.match(questions.map(question => cluster.answer(leader, question)), [
+  t.match(queries.map(request => cluster.respond(leader, request)), [
     { messages: [{ state: PendingStatus.waiting, dueMs }] },
     { messages: [{ state: PendingStatus.cancelled }] }
   ])
@@ -90,9 +90,9 @@ t.test('questions that wait while the leader hands over are answered, or refused
   const { cluster, leader } = await setUp()
   const [offset] = await put(cluster, leader, later('x', 10_000))
   const [one] = cluster.followers
-  const question = cluster.ask(leader, ask('query', offset!))
+  const request = cluster.ask(leader, ask('query', offset!))
   leader.tell({ kind: 'transfer-leader', to: one!.member })
-  await cluster.until(() => cluster.answer(leader, question) !== undefined, 'it is answered')
+  await cluster.until(() => cluster.respond(leader, request) !== undefined, 'it is answered')
   await cluster.until(() => cluster.leader === one && one!.replica.established, 'the other one leads')
   t.match(await cluster.call(one!, ask('query', offset!)), { messages: [{ state: PendingStatus.waiting }] })
   await done(cluster)

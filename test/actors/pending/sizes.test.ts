@@ -37,11 +37,11 @@ t.test('a batch that would be too large for the links between brokers is refused
 t.test('many questions at once are answered in several turns', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
   const messages = Array.from({ length: 10_000 }, () => ({ offset: 5, ownId: null }))
-  const questions = [1, 2, 3].map(() => cluster.ask(leader, { kind: 'pending-ask', action: 'query', messages }))
-  const answered = (): number => questions.filter(question => cluster.answer(leader, question) !== undefined).length
+  const queries = [1, 2, 3].map(() => cluster.ask(leader, { kind: 'pending-command', action: 'query', messages }))
+  const onReply = (): number => queries.filter(request => cluster.respond(leader, request) !== undefined).length
   await cluster.run(0.5)
-  t.equal(answered(), 2)
+  t.equal(onReply(), 2)
   await cluster.run(2)
-  t.equal(answered(), 3)
+  t.equal(onReply(), 3)
   await done(cluster)
 })

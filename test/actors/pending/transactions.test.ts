@@ -29,7 +29,7 @@ t.test('those of a transaction that is aborted never come', async t => {
   const correlation = cluster.write(leader, { records: [later('never', 100, 'a')] })
   cluster.join(leader, 1)
   t.equal(await cluster.errorOf(leader, correlation), ErrorCode.NONE)
-  const { baseOffset } = cluster.answer(leader, correlation)
+  const { baseOffset } = cluster.respond(leader, correlation)
   await cluster.begin(leader, 1, { producerId: 8, records: [later('comes', 100, 'b')] })
   t.match(await cluster.call(leader, ask('cancel', baseOffset)), { messages: [{ state: PendingStatus.unknown }] })
   t.match(await cluster.call(leader, append(later('x', 100, 'a'))), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
@@ -57,7 +57,7 @@ t.test('who leads by the time of the marker delivers them', async t => {
   const open = next.state.transactions!
   t.ok(open.openFrom(7)! < open.openFrom(8)!, 'it knows both transactions')
   t.equal(await cluster.errorOf(next, cluster.write(next, { sequence: 1, records: [later('d', 100)] })), ErrorCode.NONE)
-  t.equal(cluster.questions(next).length, 0, 'and goes on with them')
+  t.equal(cluster.requests(next).length, 0, 'and goes on with them')
   open.setNumber(7, 1)
   open.setNumber(8, 1)
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1)), ErrorCode.NONE)

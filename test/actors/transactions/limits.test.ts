@@ -21,8 +21,8 @@ t.test('so many requests may wait', t => {
   const waiting = [kit.sendJoin(producer), kit.sendJoin(producer)]
   t.equal(kit.join(producer), COORDINATOR_NOT_AVAILABLE)
   t.equal(kit.begin('u').epoch, 0, 'others have nothing to wait for')
-  kit.reply(kit.questions[0]!)
-  for (const correlation of waiting) t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE })
+  kit.reply(kit.requests[0]!)
+  for (const correlation of waiting) t.match(kit.respond('transaction-joined', correlation), { errorCode: NONE })
   t.end()
 })
 
@@ -44,7 +44,7 @@ t.test('participants of a transaction, and of all together', t => {
   )
   kit.commits = true
   kit.commitAll()
-  t.same(joining.map(correlation => kit.answer('transaction-joined', correlation).errorCode), [
+  t.same(joining.map(correlation => kit.respond('transaction-joined', correlation).errorCode), [
     NONE,
     TRANSACTION_ABORTABLE,
     NONE
@@ -76,17 +76,17 @@ t.test('a full coordinator lets go of the id that has been idle longest, unless 
   kit.advance(15 * 60_000 + 1)
   kit.begin('a')
   kit.commits = false
-  const asking = ['d', 'e', 'f', 'g'].map(transactionalId => kit.sendInit({ transactionalId }))
+  const requesting = ['d', 'e', 'f', 'g'].map(transactionalId => kit.sendInit({ transactionalId }))
   const late = kit.sendInit({ transactionalId: 'b' })
   kit.commits = true
   kit.commitAll()
-  t.same(asking.map(correlation => kit.answer('producer-ready', correlation).errorCode), [
+  t.same(requesting.map(correlation => kit.respond('producer-ready', correlation).errorCode), [
     NONE,
     NONE,
     COORDINATOR_NOT_AVAILABLE,
     COORDINATOR_NOT_AVAILABLE
   ])
-  t.match(kit.answer('producer-ready', late), { errorCode: COORDINATOR_NOT_AVAILABLE }, 'it is gone when it comes')
+  t.match(kit.respond('producer-ready', late), { errorCode: COORDINATOR_NOT_AVAILABLE }, 'it is gone when it comes')
   t.same([...kit.log.table.rows.keys()], ['a', 'd', 'e'])
   t.end()
 })
@@ -131,7 +131,7 @@ t.test('an id that begins a transaction when it is to expire', t => {
   kit.advance(60_000)
   kit.commits = true
   kit.commitAll()
-  t.match(kit.answer('transaction-joined', joining), { errorCode: NONE })
+  t.match(kit.respond('transaction-joined', joining), { errorCode: NONE })
   kit.advance(1000)
   t.equal(kit.state(), 'Ongoing')
   t.end()
@@ -145,9 +145,9 @@ t.test('what operators are told', t => {
   kit.join(t2, { transactionalId: 't2' })
   kit.participant = undefined
   kit.end(t2, { transactionalId: 't2', isCommit: false })
-  const { transactions } = kit.answer(
+  const { transactions } = kit.respond(
     'transactions-described',
-    kit.send({ kind: 'describe-transactions', transactionalIds: ['t1', 't2', 'nobody'] })
+    kit.send({ kind: 'describe-transactions', transactionalIds: ['t1', 't2', 'new'] })
   )
   t.match(transactions, [
     {
@@ -160,10 +160,10 @@ t.test('what operators are told', t => {
       topics: parts('a', 0, 1)
     },
     { ...t2, transactionalId: 't2', errorCode: NONE, state: 'PrepareAbort', topics: parts('a', 0) },
-    { transactionalId: 'nobody', errorCode: TRANSACTIONAL_ID_NOT_FOUND, producerId: -1, topics: [] }
+    { transactionalId: 'new', errorCode: TRANSACTIONAL_ID_NOT_FOUND, producerId: -1, topics: [] }
   ])
   const listed = (filter: { states?: string[], producerIds?: number[], openForMs?: number }): string[] =>
-    kit.answer(
+    kit.respond(
       'transactions-listed',
       kit.send({ kind: 'list-transactions', states: [], producerIds: [], openForMs: -1, ...filter })
     ).transactions.map(({ transactionalId }) => transactionalId)
@@ -171,7 +171,7 @@ t.test('what operators are told', t => {
   t.same(listed({ states: ['PrepareAbort', 'Empty'] }), ['t2'])
   t.same(listed({ producerIds: [t1.producerId] }), ['t1'])
   t.same(listed({ openForMs: 4000 }), ['t1'])
-  kit.reply(kit.questions[0]!)
+  kit.reply(kit.requests[0]!)
   t.same(listed({ openForMs: 0 }), ['t1'])
   t.end()
 })
@@ -180,7 +180,7 @@ t.test('a participant asks how a transaction has ended, and waits for no other r
   const kit = new TransactionKit()
   const first = kit.begin()
   const outcome = (producer: { producerId: number, epoch: number }): unknown => {
-    const { kind, correlation, ...rest } = kit.answer(
+    const { kind, correlation, ...rest } = kit.respond(
       'outcome-known',
       kit.send({ kind: 'find-outcome', producerId: producer.producerId, epoch: producer.epoch })
     )
@@ -195,14 +195,14 @@ t.test('a participant asks how a transaction has ended, and waits for no other r
   const waiting = kit.sendJoin(second)
   t.same(outcome(first), { errorCode: NONE, outcome: 'committed', number: 1, markerEpoch: 1 })
   t.ok(kit.waits(waiting))
-  kit.reply(kit.questions[0]!)
+  kit.reply(kit.requests[0]!)
   t.same(outcome(first), unknown, 'the next one has begun: all participants had said that they have the marker')
   t.same(outcome(second), { errorCode: NONE, outcome: 'open', number: 2, markerEpoch: -1 })
   kit.end(second, { isCommit: false })
   t.same(outcome(second), { errorCode: NONE, outcome: 'aborted', number: 2, markerEpoch: 1 })
   kit.commits = false
-  const asking = kit.send({ kind: 'find-outcome', producerId: 7, epoch: 0 })
+  const requesting = kit.send({ kind: 'find-outcome', producerId: 7, epoch: 0 })
   kit.takeOver()
-  t.ok(kit.isSentOn(asking), 'a deposed coordinator knows nothing for certain')
+  t.ok(kit.isSentOn(requesting), 'a deposed coordinator knows nothing for certain')
   t.end()
 })

@@ -36,7 +36,7 @@ t.test('partitions have joined, and their answer is lost', t => {
     const producer = kit.begin()
     lose(kit, kept, () => kit.sendJoin(producer))
     t.equal(kit.state(), kept === 0 ? 'Empty' : 'Ongoing')
-    t.match(kit.answer('transaction-joined', kit.sendJoin(producer)), { errorCode: NONE, number: 1 })
+    t.match(kit.respond('transaction-joined', kit.sendJoin(producer)), { errorCode: NONE, number: 1 })
   }
   t.end()
 })
@@ -64,16 +64,16 @@ t.test('the coordinator is deposed when half of the participants have their mark
   kit.join(producer, { topics: parts('a', 0, 1) })
   kit.participant = undefined
   kit.end(producer)
-  kit.reply(kit.questions[0]!)
-  const old = kit.questions[0]!
+  kit.reply(kit.requests[0]!)
+  const old = kit.requests[0]!
   kit.takeOver()
-  t.same(kit.questions.map(({ to, markers }) => [to, markers[0]!.number, markers[0]!.coordinatorTerm]), [
+  t.same(kit.requests.map(({ to, markers }) => [to, markers[0]!.number, markers[0]!.coordinatorTerm]), [
     ['a-0', 1, 2],
     ['a-1', 1, 2]
   ], 'all are sent again')
   kit.reply(old)
   t.equal(kit.state(), 'PrepareCommit', 'answers to its predecessor say nothing')
-  for (const question of kit.questions) kit.reply(question)
+  for (const request of kit.requests) kit.reply(request)
   t.equal(kit.state(), 'CompleteCommit')
   t.end()
 })
@@ -136,7 +136,7 @@ t.test('who waits for another step, for markers or for a producer id is sent on'
   kit.takeOver()
   for (const correlation of waiting) t.ok(kit.isSentOn(correlation))
   kit.advance(10_000)
-  t.equal(kit.questions.length, 1)
+  t.equal(kit.requests.length, 1)
   t.end()
 })
 

@@ -21,7 +21,7 @@ const told = (identity: Identity, errorCode: number = NONE): Identity & { errorC
   errorCode,
   ...identity
 })
-const refused = (errorCode: number): Identity & { errorCode: number } => ({ errorCode, producerId: -1, epoch: -1 })
+const rejected = (errorCode: number): Identity & { errorCode: number } => ({ errorCode, producerId: -1, epoch: -1 })
 
 t.test('transactions of a producer that keeps its epoch', t => {
   const kit = new TransactionKit()
@@ -58,10 +58,10 @@ t.test('what is repeated is answered again, and done once', t => {
   for (let i = 0; i < 3; i++) t.equal(kit.join(first), NONE)
   t.same(kit.log.entries.filter(({ kind }) => kind === 'joined').length, 1)
   for (let i = 0; i < 3; i++) t.same(kit.end(first), told(first))
-  t.same(kit.end(first, { isCommit: false }), refused(INVALID_TXN_STATE), 'the other outcome')
+  t.same(kit.end(first, { isCommit: false }), rejected(INVALID_TXN_STATE), 'the other outcome')
   kit.join(first)
   for (let i = 0; i < 3; i++) t.same(kit.end(first, { raisesEpoch: true }), told(next(first)))
-  t.same(kit.end(first, { raisesEpoch: true, isCommit: false }), refused(INVALID_TXN_STATE))
+  t.same(kit.end(first, { raisesEpoch: true, isCommit: false }), rejected(INVALID_TXN_STATE))
   kit.join(next(first))
   t.same(kit.end(first, { raisesEpoch: true }), told(next(first)), 'also when the next transaction is open')
   t.equal(kit.state(), 'Ongoing')
@@ -72,9 +72,9 @@ t.test('what is repeated is answered again, and done once', t => {
 t.test('the end of a transaction that nobody joined', t => {
   const kit = new TransactionKit()
   const first = kit.begin()
-  t.same(kit.end(first), refused(INVALID_TXN_STATE))
+  t.same(kit.end(first), rejected(INVALID_TXN_STATE))
   t.same(kit.end(first, { isCommit: false }), told(first))
-  t.same(kit.end(first, { raisesEpoch: true }), refused(INVALID_TXN_STATE))
+  t.same(kit.end(first, { raisesEpoch: true }), rejected(INVALID_TXN_STATE))
   for (let i = 0; i < 2; i++) t.same(kit.end(first, { isCommit: false, raisesEpoch: true }), told(next(first)))
   t.same(kit.sent, [])
   t.equal(kit.join(next(first)), NONE)
@@ -91,8 +91,8 @@ t.test('an abort without participants waits for the markers of the last transact
   t.ok(kit.waits(aborting))
   kit.takeOver()
   t.ok(kit.isSentOn(aborting))
-  t.equal(kit.questions.length, 1, 'the next coordinator knows that a marker is missing')
-  kit.reply(kit.questions[0]!)
+  t.equal(kit.requests.length, 1, 'the next coordinator knows that a marker is missing')
+  kit.reply(kit.requests[0]!)
   t.same(kit.end(next(first), { raisesEpoch: true, isCommit: false }), told(next(next(first))))
   t.end()
 })
@@ -102,16 +102,20 @@ t.test('whoever asks for an identity fences all before it, and an open transacti
   const first = kit.begin()
   kit.join(first)
   kit.participant = undefined
-  const asking = kit.sendInit()
-  t.ok(kit.waits(asking), 'nobody may see records of the old one behind those of the new one')
+  const requesting = kit.sendInit()
+  t.ok(kit.waits(requesting), 'nobody may see records of the old one behind those of the new one')
   t.same(kit.sent, ['a-0 1 abort 100/1'])
-  kit.reply(kit.questions[0]!)
+  kit.reply(kit.requests[0]!)
   const second = next(next(first))
-  t.same(kit.answer('producer-ready', asking), { kind: 'producer-ready', correlation: asking, ...told(second) })
+  t.same(kit.respond('producer-ready', requesting), {
+    kind: 'producer-ready',
+    correlation: requesting,
+    ...told(second)
+  })
   for (const old of [first, next(first)]) {
     t.equal(kit.join(old), PRODUCER_FENCED)
-    t.same(kit.end(old), refused(PRODUCER_FENCED))
-    t.same(kit.init(old), refused(PRODUCER_FENCED))
+    t.same(kit.end(old), rejected(PRODUCER_FENCED))
+    t.same(kit.init(old), rejected(PRODUCER_FENCED))
   }
   t.equal(kit.join(second), NONE)
   t.end()
@@ -124,7 +128,7 @@ t.test('a producer that recovers from an error names its identity, and gets the 
   t.same(kit.init(first), told(next(first)), 'an answer was lost')
   t.same(
     kit.end(first, { isCommit: false }),
-    refused(PRODUCER_FENCED),
+    rejected(PRODUCER_FENCED),
     'no end of a transaction has made it the previous one'
   )
   const second = next(first)
@@ -133,7 +137,7 @@ t.test('a producer that recovers from an error names its identity, and gets the 
   t.equal(kit.state(), 'Ongoing', 'a late repetition aborts nothing')
   t.same(kit.init(second), told(next(second)))
   t.equal(kit.sent.length, 1)
-  t.same(kit.end(second, { isCommit: false }), refused(PRODUCER_FENCED))
+  t.same(kit.end(second, { isCommit: false }), rejected(PRODUCER_FENCED))
   t.equal(kit.join(next(second)), NONE)
   t.end()
 })
@@ -151,10 +155,10 @@ t.test('two new instances ask at once: the later one stays', t => {
   const kit = new TransactionKit()
   kit.begin()
   kit.commits = false
-  const asking = [kit.sendInit(), kit.sendInit()]
+  const requesting = [kit.sendInit(), kit.sendInit()]
   kit.commits = true
   kit.commitAll()
-  const [earlier, later] = asking.map(correlation => kit.answer('producer-ready', correlation))
+  const [earlier, later] = requesting.map(correlation => kit.respond('producer-ready', correlation))
   t.equal(later!.epoch, earlier!.epoch + 1)
   t.equal(kit.join(earlier!), PRODUCER_FENCED)
   t.equal(kit.join(later!), NONE)
@@ -171,15 +175,15 @@ t.test('the next transaction, and the next identity, wait until all participants
     t.same(kit.end(first, { raisesEpoch }), second, 'whoever repeats its question waits for nothing')
     t.equal(kit.state(), 'PrepareCommit')
     const joining = [kit.sendJoin(second), kit.sendJoin(second, { topics: parts('b', 0) })]
-    const asking = kit.sendInit(second)
-    kit.reply(kit.questions[0]!)
+    const requesting = kit.sendInit(second)
+    kit.reply(kit.requests[0]!)
     t.ok(joining.every(correlation => kit.waits(correlation)))
     kit.participant = () => ({ kind: 'markers-written', errorCodes: [0] } as never)
-    kit.reply(kit.questions[0]!)
+    kit.reply(kit.requests[0]!)
     for (const correlation of joining) {
-      t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 2 })
+      t.match(kit.respond('transaction-joined', correlation), { errorCode: NONE, number: 2 })
     }
-    t.match(kit.answer('producer-ready', asking), told(next(second)), 'after those that came before it')
+    t.match(kit.respond('producer-ready', requesting), told(next(second)), 'after those that came before it')
   }
   t.end()
 })
@@ -190,21 +194,21 @@ t.test('whoever waits too long is told so, and the next one has its turn', t => 
   kit.join(first)
   kit.participant = undefined
   kit.end(first)
-  const asking = kit.sendInit(first)
-  const question = kit.sendJoin(first, { adds: false, topics: parts('b', 0) })
+  const requesting = kit.sendInit(first)
+  const request = kit.sendJoin(first, { adds: false, topics: parts('b', 0) })
   const joining = kit.sendJoin(first, { waitMs: 500 })
   kit.advance(499)
   t.ok(kit.waits(joining))
   kit.advance(1)
-  t.match(kit.answer('transaction-joined', joining), { errorCode: CONCURRENT_TRANSACTIONS })
+  t.match(kit.respond('transaction-joined', joining), { errorCode: CONCURRENT_TRANSACTIONS })
   kit.advance(1500)
-  t.match(kit.answer('producer-ready', asking), refused(CONCURRENT_TRANSACTIONS))
+  t.match(kit.respond('producer-ready', requesting), rejected(CONCURRENT_TRANSACTIONS))
   t.match(
-    kit.answer('transaction-joined', question),
+    kit.respond('transaction-joined', request),
     { errorCode: NONE, missing: parts('b', 0) },
     'it does not need the markers'
   )
-  kit.reply(kit.questions[0]!)
+  kit.reply(kit.requests[0]!)
   t.same(kit.init(first), told(next(first)))
   t.end()
 })
@@ -215,7 +219,7 @@ t.test('partitions join a transaction without waiting for one another', t => {
   kit.commits = false
   const joining = [0, 1, 2].map(partition => kit.sendJoin(producer, { topics: parts('a', partition) }))
   t.equal(kit.log.pending.length, 3)
-  const asking = kit.sendJoin(producer, { topics: parts('a', 2), adds: false })
+  const requesting = kit.sendJoin(producer, { topics: parts('a', 2), adds: false })
   const ending = kit.sendEnd(producer)
   const late = kit.sendJoin(producer, { topics: parts('b', 0) })
   t.equal(kit.log.pending.length, 3, 'what follows waits')
@@ -223,17 +227,17 @@ t.test('partitions join a transaction without waiting for one another', t => {
   t.notOk(kit.waits(joining[0]!))
   t.ok(kit.waits(joining[1]!))
   t.match(
-    kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })),
+    kit.respond('transaction-joined', kit.sendJoin(producer, { adds: false })),
     { errorCode: NONE, number: 1 },
     'a participant is one whatever is under way'
   )
   kit.commits = true
   kit.commitAll()
-  for (const correlation of [...joining, asking]) {
-    t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 1 })
+  for (const correlation of [...joining, requesting]) {
+    t.match(kit.respond('transaction-joined', correlation), { errorCode: NONE, number: 1 })
   }
-  t.match(kit.answer('transaction-decided', ending), told(producer))
-  t.match(kit.answer('transaction-joined', late), { errorCode: NONE, number: 2 })
+  t.match(kit.respond('transaction-decided', ending), told(producer))
+  t.match(kit.respond('transaction-joined', late), { errorCode: NONE, number: 2 })
   t.same(kit.sent.length, 3)
   t.end()
 })
@@ -243,18 +247,18 @@ t.test('a partition that is no participant is told so when that is certain', t =
   const producer = kit.begin()
   kit.join(producer, { topics: parts('a', 0, 1) })
   kit.commits = false
-  const asking = kit.sendJoin(producer, { topics: [...parts('a', 1, 2), ...parts('b', 0)], adds: false })
-  t.ok(kit.waits(asking))
+  const requesting = kit.sendJoin(producer, { topics: [...parts('a', 1, 2), ...parts('b', 0)], adds: false })
+  t.ok(kit.waits(requesting))
   kit.commits = true
   kit.commitAll()
-  t.match(kit.answer('transaction-joined', asking), {
+  t.match(kit.respond('transaction-joined', requesting), {
     errorCode: NONE,
     number: 1,
     missing: [...parts('a', 2), ...parts('b', 0)]
   })
   kit.end(producer)
   t.match(
-    kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })),
+    kit.respond('transaction-joined', kit.sendJoin(producer, { adds: false })),
     { missing: parts('a', 0) },
     'a late batch of a transaction that has ended'
   )
@@ -266,24 +270,24 @@ t.test('a deposed coordinator that does not know it refuses nobody for good', t 
   const first = kit.begin()
   kit.init(first)
   kit.commits = false
-  const asking = [
+  const requesting = [
     kit.sendJoin({ ...first, producerId: 7 }),
     kit.sendEnd(first),
     kit.sendJoin(first),
     kit.sendInit({ transactionalId: 'u', producerId: 5, epoch: 0 })
   ]
   kit.takeOver()
-  for (const correlation of asking) t.ok(kit.isSentOn(correlation))
+  for (const correlation of requesting) t.ok(kit.isSentOn(correlation))
   t.end()
 })
 
 t.test('an id that nobody has, and another producer id', t => {
   const kit = new TransactionKit()
   t.equal(kit.join({ producerId: 5, epoch: 0 }), INVALID_PRODUCER_ID_MAPPING)
-  t.same(kit.end({ producerId: 5, epoch: 0 }), refused(INVALID_PRODUCER_ID_MAPPING))
+  t.same(kit.end({ producerId: 5, epoch: 0 }), rejected(INVALID_PRODUCER_ID_MAPPING))
   const producer = kit.init({ producerId: 5, epoch: 3 })
   t.match(producer, { errorCode: NONE, epoch: 0 }, 'it was forgotten: it gets a new one')
-  t.same(kit.init({ producerId: 5, epoch: 3 }), refused(INVALID_PRODUCER_ID_MAPPING))
+  t.same(kit.init({ producerId: 5, epoch: 3 }), rejected(INVALID_PRODUCER_ID_MAPPING))
   t.equal(kit.join({ producerId: 0, epoch: 0 }), INVALID_PRODUCER_ID_MAPPING)
   t.match(
     kit.init({ producerId: 0, epoch: 0 }),
@@ -296,10 +300,10 @@ t.test('an id that nobody has, and another producer id', t => {
 t.test('requests that make no sense', t => {
   const kit = new TransactionKit()
   for (const timeoutMs of [0, -1, 15 * 60_000 + 1, NaN]) {
-    t.same(kit.init({ timeoutMs }), refused(INVALID_TRANSACTION_TIMEOUT))
+    t.same(kit.init({ timeoutMs }), rejected(INVALID_TRANSACTION_TIMEOUT))
   }
   t.same(kit.init({ timeoutMs: 15 * 60_000 }).errorCode, NONE)
-  for (const transactionalId of ['', 'x'.repeat(1025)]) t.same(kit.init({ transactionalId }), refused(INVALID_REQUEST))
+  for (const transactionalId of ['', 'x'.repeat(1025)]) t.same(kit.init({ transactionalId }), rejected(INVALID_REQUEST))
   t.end()
 })
 
@@ -310,9 +314,9 @@ t.test('late requests of an older connection touch nothing', t => {
   kit.join(producer, { connection: 5 })
   kit.end(producer, { connection: 7 })
   kit.join(producer, { connection: 7 })
-  t.same(kit.end(producer, { connection: 5 }), refused(NETWORK_EXCEPTION), 'the commit of the last transaction')
+  t.same(kit.end(producer, { connection: 5 }), rejected(NETWORK_EXCEPTION), 'the commit of the last transaction')
   t.equal(kit.join(producer, { connection: 5 }), NETWORK_EXCEPTION)
-  t.same(kit.init({ connection: 6 }), refused(NETWORK_EXCEPTION), 'it would fence the living one')
+  t.same(kit.init({ connection: 6 }), rejected(NETWORK_EXCEPTION), 'it would fence the living one')
   t.equal(kit.join(producer, { adds: false }), NONE, 'a partition has no connection')
   t.equal(kit.state(), 'Ongoing')
   t.same(kit.end(producer, { connection: 8 }), told(producer))
@@ -324,7 +328,7 @@ t.test('late requests of an older connection touch nothing', t => {
 t.test('a request for an identity that comes late to a new id', t => {
   const kit = new TransactionKit()
   const producer = kit.init({ connection: 6 })
-  t.same(kit.init({ connection: 5 }), refused(NETWORK_EXCEPTION))
+  t.same(kit.init({ connection: 5 }), rejected(NETWORK_EXCEPTION))
   t.equal(kit.join(producer, { connection: 6 }), NONE)
   t.end()
 })
@@ -334,11 +338,11 @@ t.test('used-up epochs: a new producer id follows, and repetitions are known', t
   let producer = kit.begin()
   for (const expected of ['100/1', '100/2', '101/0', '101/1', '101/2', '102/0']) {
     kit.join(producer)
-    const answer = kit.end(producer, { raisesEpoch: true })
-    t.equal(`${answer.producerId}/${answer.epoch}`, expected)
-    t.same(kit.end(producer, { raisesEpoch: true }), answer)
-    t.same(kit.init(producer), answer)
-    producer = { producerId: answer.producerId, epoch: answer.epoch }
+    const reply = kit.end(producer, { raisesEpoch: true })
+    t.equal(`${reply.producerId}/${reply.epoch}`, expected)
+    t.same(kit.end(producer, { raisesEpoch: true }), reply)
+    t.same(kit.init(producer), reply)
+    producer = { producerId: reply.producerId, epoch: reply.epoch }
   }
   t.same(
     kit.sent,
@@ -372,16 +376,16 @@ t.test('a new producer id is needed, and the controller is away', t => {
   const second = kit.end(first, { raisesEpoch: true })
   t.equal(second.errorCode, NONE, 'one was at hand')
   kit.join(second)
-  t.same(kit.end(second, { raisesEpoch: true }), refused(COORDINATOR_NOT_AVAILABLE))
+  t.same(kit.end(second, { raisesEpoch: true }), rejected(COORDINATOR_NOT_AVAILABLE))
   t.equal(kit.state(), 'Ongoing', 'nothing was decided')
-  t.same(kit.init({ transactionalId: 'u' }), refused(COORDINATOR_NOT_AVAILABLE))
+  t.same(kit.init({ transactionalId: 'u' }), rejected(COORDINATOR_NOT_AVAILABLE))
   kit.advance(60_000)
   t.equal(kit.state(), 'CompleteAbort', 'readers do not wait for the controller')
-  t.same(kit.end(second, { raisesEpoch: true, isCommit: false }), refused(COORDINATOR_NOT_AVAILABLE))
+  t.same(kit.end(second, { raisesEpoch: true, isCommit: false }), rejected(COORDINATOR_NOT_AVAILABLE))
   kit.hasController = true
   const third = kit.end(second, { raisesEpoch: true, isCommit: false })
   t.match(third, { errorCode: NONE, epoch: 0 })
-  t.same(kit.end(second), refused(TRANSACTION_ABORTABLE), 'it is still known why the transaction has ended')
+  t.same(kit.end(second), rejected(TRANSACTION_ABORTABLE), 'it is still known why the transaction has ended')
   t.same(kit.init(second), third)
   t.equal(kit.join(third), NONE)
   t.end()
@@ -399,7 +403,7 @@ t.test('a producer comes back after its transaction took too long', t => {
   t.equal(kit.join(first), TRANSACTION_ABORTABLE)
   t.equal(kit.join(first, { adds: false }), TRANSACTION_ABORTABLE)
   for (const raisesEpoch of [false, true]) {
-    t.same(kit.end(first, { raisesEpoch }), refused(TRANSACTION_ABORTABLE), 'a commit is never done')
+    t.same(kit.end(first, { raisesEpoch }), rejected(TRANSACTION_ABORTABLE), 'a commit is never done')
     t.same(kit.end(first, { raisesEpoch, isCommit: false }), told(next(first)))
   }
   t.same(kit.init(first), told(next(first)), 'it lives on')
@@ -414,7 +418,7 @@ t.test('after a time-out somebody else takes over', t => {
   kit.advance(60_000)
   const other = kit.begin()
   t.equal(kit.join(first), PRODUCER_FENCED)
-  t.same(kit.end(first, { isCommit: false }), refused(PRODUCER_FENCED))
+  t.same(kit.end(first, { isCommit: false }), rejected(PRODUCER_FENCED))
   t.equal(kit.join(other), NONE)
   t.end()
 })
@@ -429,7 +433,7 @@ t.test('the time of a transaction is up while its end is decided', t => {
   kit.advance(1000)
   kit.commits = true
   kit.commitAll()
-  t.match(kit.answer('transaction-decided', ending), told(producer))
+  t.match(kit.respond('transaction-decided', ending), told(producer))
   kit.advance(1000)
   t.equal(kit.state(), 'CompleteCommit')
   t.end()

@@ -23,7 +23,7 @@ import type { AskLeader } from '../../../src/replica/link-messages.ts'
 import type { Message, Outbox, Reply } from '../../../src/runtime/actor.ts'
 import { TestLog } from '../../replica/test-log.ts'
 
-const asker = 7 as ActorId
+const requester = 7 as ActorId
 const controller = 8 as ActorId
 const network = 9 as ActorId
 
@@ -32,7 +32,7 @@ type ReplyOf<K extends TransactionReply['kind']> = Extract<TransactionReply, { k
 export type Coordinators = Partial<Pick<TransactionCoordinatorOptions, 'config' | 'limits'>>
 
 /** A question to a participant that is not answered yet. */
-export interface MarkerQuestion {
+export interface MarkerRequest {
   readonly correlation: number
   readonly to: string
   readonly markers: readonly TransactionMarker[]
@@ -49,17 +49,17 @@ export class TransactionKit {
   /** False: the controller is away. */
   hasController = true
   nextProducerId = 100
-  readonly answers = new Map<number, TransactionReply>()
+  readonly replies = new Map<number, TransactionReply>()
   readonly timers = new Map<number, { dueMs: number, message: Message }>()
   /** Questions to participants without an answer, in order. */
-  questions: MarkerQuestion[] = []
+  requests: MarkerRequest[] = []
   /** All markers that were sent, as `topic-partition number commit|abort producerId/epoch`. */
   readonly sent: string[] = []
   term = 0
   readonly #options: Coordinators
-  #asked = 0
+  #requested = 0
   #timerId = 0
-  #isTurnEndAsked = false
+  #isTurnEndRequested = false
   #replies: Reply[] = []
   readonly outbox: Outbox
 
@@ -69,13 +69,13 @@ export class TransactionKit {
       self: 1 as ActorId,
       tell: (to, message: Message) => {
         const reply = message as TransactionReply
-        if (to !== asker || this.answers.has(reply.correlation)) throw new Error('an answer that nobody asked for')
-        this.answers.set(reply.correlation, reply)
+        if (to !== requester || this.replies.has(reply.correlation)) throw new Error('an answer that nobody asked for')
+        this.replies.set(reply.correlation, reply)
       },
-      ask: (to, question: Message) => {
-        const correlation = ++this.#asked
-        if (to === controller) this.#answerController(correlation)
-        else if (to === network) this.#askParticipant(correlation, question as AskLeader)
+      ask: (to, request: Message) => {
+        const correlation = ++this.#requested
+        if (to === controller) this.#respondAsController(correlation)
+        else if (to === network) this.#askParticipant(correlation, request as AskLeader)
         else throw new Error('a question to nobody')
         return correlation
       },
@@ -91,7 +91,7 @@ export class TransactionKit {
         this.timers.delete(timer)
       },
       turnEnd: () => {
-        this.#isTurnEndAsked = true
+        this.#isTurnEndRequested = true
       },
       effect: () => {
         throw new Error('the coordinator has no effects')
@@ -115,7 +115,7 @@ export class TransactionKit {
     this.#goOn()
   }
 
-  #answerController (correlation: number): void {
+  #respondAsController (correlation: number): void {
     const errorCode = this.hasController ? 0 : 15
     this.#replies.push(
       {
@@ -127,14 +127,14 @@ export class TransactionKit {
     )
   }
 
-  #askParticipant (correlation: number, { place, question }: AskLeader): void {
+  #askParticipant (correlation: number, { place, body }: AskLeader): void {
     const { topicId, partition } = place as { topicId: TopicId, partition: number }
-    const { markers } = question as WriteMarkers
+    const { markers } = body as WriteMarkers
     const to = `${topicId}-${partition}`
     for (const { number, isCommit, producerId, epoch } of markers) {
       this.sent.push(`${to} ${number} ${isCommit ? 'commit' : 'abort'} ${producerId}/${epoch}`)
     }
-    if (this.participant === undefined) this.questions.push({ correlation, to, markers })
+    if (this.participant === undefined) this.requests.push({ correlation, to, markers })
     else this.#replies.push({ ...this.participant(to, markers), correlation })
   }
 
@@ -142,10 +142,10 @@ export class TransactionKit {
   #goOn (): void {
     for (let left = 100_000; left > 0; left--) {
       const reply = this.#replies.shift()
-      if (reply !== undefined) this.coordinator.answered(reply, this.outbox, this.now)
+      if (reply !== undefined) this.coordinator.onReply(reply, this.outbox, this.now)
       else if (this.commits && this.log.pending.length > 0) this.#commit()
-      else if (this.#isTurnEndAsked) {
-        this.#isTurnEndAsked = false
+      else if (this.#isTurnEndRequested) {
+        this.#isTurnEndRequested = false
         this.coordinator.turnEnd(this.outbox)
       } else return
     }
@@ -159,30 +159,30 @@ export class TransactionKit {
 
   /** Sends a request and returns its correlation. */
   send (fields: Fields<TransactionRequest>): number {
-    const correlation = ++this.#asked
-    this.deliver({ ...fields, replyTo: asker, correlation } as TransactionRequest)
+    const correlation = ++this.#requested
+    this.deliver({ ...fields, replyTo: requester, correlation } as TransactionRequest)
     return correlation
   }
 
-  answer<K extends TransactionReply['kind']> (kind: K, correlation: number): ReplyOf<K> {
-    const answer = this.answers.get(correlation)
-    if (answer === undefined) throw new Error(`request ${correlation} waits for its answer`)
-    if (answer.kind !== kind) throw new Error(`${answer.kind} where ${kind} was expected`)
-    return answer as ReplyOf<K>
+  respond<K extends TransactionReply['kind']> (kind: K, correlation: number): ReplyOf<K> {
+    const reply = this.replies.get(correlation)
+    if (reply === undefined) throw new Error(`request ${correlation} waits for its answer`)
+    if (reply.kind !== kind) throw new Error(`${reply.kind} where ${kind} was expected`)
+    return reply as ReplyOf<K>
   }
 
   waits (correlation: number): boolean {
-    return !this.answers.has(correlation)
+    return !this.replies.has(correlation)
   }
 
   /** The request went to a coordinator that could not answer it. */
   isSentOn (correlation: number): boolean {
-    return (this.answers.get(correlation)?.kind as string) === 'undeliverable'
+    return (this.replies.get(correlation)?.kind as string) === 'undeliverable'
   }
 
   /** Answers a question to a participant. */
-  reply ({ correlation, markers }: MarkerQuestion, reply: Omit<Reply, 'correlation'> = written('', markers)): void {
-    this.questions = this.questions.filter(question => question.correlation !== correlation)
+  reply ({ correlation, markers }: MarkerRequest, reply: Omit<Reply, 'correlation'> = written('', markers)): void {
+    this.requests = this.requests.filter(request => request.correlation !== correlation)
     this.#replies.push({ ...reply, correlation })
     this.#goOn()
   }
@@ -206,9 +206,9 @@ export class TransactionKit {
   takeOver (kept = 0): void {
     const lost = this.log.lose(this.outbox)
     this.coordinator.deposed(this.outbox)
-    this.questions = []
+    this.requests = []
     this.#replies = []
-    this.#isTurnEndAsked = false
+    this.#isTurnEndRequested = false
     this.log.succeed(lost.slice(0, kept))
     this.#lead()
   }
@@ -242,7 +242,7 @@ export class TransactionKit {
   }
 
   init (fields: Partial<Fields<InitProducer>> = {}): Identity & { errorCode: number } {
-    const { errorCode, producerId, epoch } = this.answer('producer-ready', this.sendInit(fields))
+    const { errorCode, producerId, epoch } = this.respond('producer-ready', this.sendInit(fields))
     return { errorCode, producerId, epoch }
   }
 
@@ -268,7 +268,7 @@ export class TransactionKit {
   }
 
   join (identity: Identity, fields: Partial<Fields<JoinTransaction>> = {}): number {
-    return this.answer('transaction-joined', this.sendJoin(identity, fields)).errorCode
+    return this.respond('transaction-joined', this.sendJoin(identity, fields)).errorCode
   }
 
   sendEnd ({ producerId, epoch }: Identity, fields: Partial<Fields<EndTransaction>> = {}): number {
@@ -285,12 +285,12 @@ export class TransactionKit {
   }
 
   end (identity: Identity, fields: Partial<Fields<EndTransaction>> = {}): Identity & { errorCode: number } {
-    const { errorCode, producerId, epoch } = this.answer('transaction-decided', this.sendEnd(identity, fields))
+    const { errorCode, producerId, epoch } = this.respond('transaction-decided', this.sendEnd(identity, fields))
     return { errorCode, producerId, epoch }
   }
 
   state (transactionalId = 't'): string {
-    return this.answer(
+    return this.respond(
       'transactions-described',
       this.send({ kind: 'describe-transactions', transactionalIds: [transactionalId] })
     ).transactions[0]!.state

@@ -31,7 +31,7 @@ class Shard {
   readonly cluster = new Cluster<State>({
     state: () => new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable()),
     actor: ({ replica, state, node, config }) => {
-      node.system.start(othersId, async () => ({ receive: (message, out) => this.#answer(message as Request, out) }))
+      node.system.start(othersId, async () => ({ receive: (message, out) => this.#respond(message as Request, out) }))
         .catch(error => {
           node.crashes.push(error)
         })
@@ -53,13 +53,13 @@ class Shard {
         takes: isTransactionMessage,
         needsNoLog: () => false,
         configOf: () => config,
-        metrics: { leading: () => {}, refusing: () => {}, accepting: () => {} }
+        metrics: { leading: () => {}, rejecting: () => {}, accepting: () => {} }
       })
     }
   })
 
   /** As the controller, and as the leaders of all participants. */
-  #answer (request: Request, out: Outbox): void {
+  #respond (request: Request, out: Outbox): void {
     const { correlation, kind, replyTo } = request
     if (kind === 'allocate-producer-id') {
       out.tell(
@@ -68,7 +68,7 @@ class Shard {
       )
     }
     if (kind !== 'ask-leader' || !this.reaches) return
-    const { markers } = (request as AskLeader).question as WriteMarkers
+    const { markers } = (request as AskLeader).body as WriteMarkers
     for (const { number, isCommit, coordinatorTerm } of markers) {
       this.markers.push(`${number} ${isCommit ? 'commit' : 'abort'} in term ${coordinatorTerm}`)
     }
@@ -81,10 +81,10 @@ class Shard {
     return correlation
   }
 
-  answer (node: Node<State>, correlation: number): any {
-    const answers = node.answers.filter(answer => answer.correlation === correlation)
-    if (answers.length > 1) throw new Error('answered twice')
-    return answers[0]
+  respond (node: Node<State>, correlation: number): any {
+    const replies = node.replies.filter(reply => reply.correlation === correlation)
+    if (replies.length > 1) throw new Error('answered twice')
+    return replies[0]
   }
 
   /** Asks whoever leads until one of them answers, as clients do. */
@@ -93,11 +93,11 @@ class Shard {
       const node = await this.cluster.elected()
       const correlation = this.ask(node, message)
       await this.cluster.until(
-        () => this.answer(node, correlation) !== undefined,
+        () => this.respond(node, correlation) !== undefined,
         `an answer to ${JSON.stringify(message)}`
       )
-      const answer = this.answer(node, correlation)
-      if (answer.kind !== 'undeliverable') return answer
+      const reply = this.respond(node, correlation)
+      if (reply.kind !== 'undeliverable') return reply
     }
     throw new Error('nobody coordinates')
   }
@@ -117,7 +117,7 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
   const first = cluster.leader!
   const waiting = shard.ask(first, { ...join, producerId, epoch })
   await cluster.run(100)
-  t.same([shard.markers, shard.answer(first, waiting)], [[], undefined])
+  t.same([shard.markers, shard.respond(first, waiting)], [[], undefined])
   cluster.links.apart.add(first.member)
   const late = [shard.ask(first, init), shard.ask(first, { ...end, producerId: 5, epoch })]
   shard.reaches = true
@@ -131,7 +131,7 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
   cluster.links.apart.clear()
   await cluster.run(15_000)
   await cluster.even()
-  t.same([...late, waiting].map(correlation => shard.answer(first, correlation).kind), Array(3).fill('undeliverable'))
+  t.same([...late, waiting].map(correlation => shard.respond(first, correlation).kind), Array(3).fill('undeliverable'))
   t.equal(
     new Set(cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))).size,
     1

@@ -90,7 +90,7 @@ t.test('values are read as Kafka reads them', t => {
   for (const [name, text, value] of taken) {
     t.strictSame(readTopicSetting(name, text), { value }, `${name}=${JSON.stringify(text.slice(-20))}`)
   }
-  const refused: Array<[name: string, ...texts: string[]]> = [
+  const rejected: Array<[name: string, ...texts: string[]]> = [
     [
       'retention.ms',
       '',
@@ -129,7 +129,7 @@ t.test('values are read as Kafka reads them', t => {
     ['__proto__', '5'],
     ['constructor', '5']
   ]
-  for (const [name, ...texts] of refused) {
+  for (const [name, ...texts] of rejected) {
     for (const text of texts) {
       const { problem } = readTopicSetting(name, text)
       t.type(problem, 'string', `${name}=${JSON.stringify(text.slice(0, 20))}`)

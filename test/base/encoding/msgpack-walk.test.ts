@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import fc from '../../properties.ts'
 import t from 'tap'
-import { decodeForeign, encode } from '../../../src/base/encoding/msgpack.ts'
+import { decodeUntrusted, encode } from '../../../src/base/encoding/msgpack.ts'
 import { isWholeMessagePack } from '../../../src/base/encoding/msgpack-walk.ts'
 
 const values = fc.letrec(tie => ({
@@ -33,7 +33,7 @@ t.test('whatever was encoded is whole, and nothing less or more of it is', async
           if (isWholeMessagePack(bytes.subarray(0, size))) return false
         }
         return isWholeMessagePack(bytes) && !isWholeMessagePack(Uint8Array.of(...bytes, 0xc0)) &&
-          isDeepStrictEqual(decodeForeign(bytes), value)
+          isDeepStrictEqual(decodeUntrusted(bytes), value)
       }),
       { numRuns: 300 }
     )
@@ -92,7 +92,7 @@ t.test('what lies about its size is refused before anything is made of it', asyn
   for (const hex of lies) {
     const bytes = Buffer.from(hex, 'hex')
     t.notOk(isWholeMessagePack(bytes), hex)
-    t.equal(decodeForeign(bytes), undefined, hex)
+    t.equal(decodeUntrusted(bytes), undefined, hex)
   }
   // Each of them takes so many bytes, but not all of them together.
   const nested = Buffer.concat(Array.from({ length: 20 }, () => Buffer.from('dc0050', 'hex')).concat(Buffer.alloc(100)))
@@ -109,16 +109,16 @@ t.test('what is nested too deep', async t => {
 t.test('whole, but nothing that can be decoded', async t => {
   const bytes = encode({ __proto: 1 })
   const text = Buffer.from('__proto__')
-  t.equal(decodeForeign(Buffer.concat([Buffer.from([0x81, 0xa0 + text.length]), text, Buffer.from([1])])), undefined)
-  t.equal(decodeForeign(Buffer.from([0x81, 0xc0, 1])), undefined, 'a key that is no text')
-  t.same(decodeForeign(bytes), { __proto: 1 })
+  t.equal(decodeUntrusted(Buffer.concat([Buffer.from([0x81, 0xa0 + text.length]), text, Buffer.from([1])])), undefined)
+  t.equal(decodeUntrusted(Buffer.from([0x81, 0xc0, 1])), undefined, 'a key that is no text')
+  t.same(decodeUntrusted(bytes), { __proto: 1 })
 })
 
 t.test('any bytes', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), bytes => {
-        const value = decodeForeign(bytes)
+        const value = decodeUntrusted(bytes)
         return isWholeMessagePack(bytes) || value === undefined
       }),
       { numRuns: 5000 }

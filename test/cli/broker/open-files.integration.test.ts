@@ -21,12 +21,12 @@ t.test(
     const early = await RawClient.connect(address)
     await createTopic(early, 'early')
 
-    const refusals = new EventEmitter()
+    const rejections = new EventEmitter()
     const idle = Array.from(
       { length: 400 },
-      () => connect(port, '127.0.0.1').on('error', () => {}).on('close', () => refusals.emit('one'))
+      () => connect(port, '127.0.0.1').on('error', () => {}).on('close', () => rejections.emit('one'))
     )
-    for (let refused = 0; refused < 200; refused++) await once(refusals, 'one')
+    for (let rejected = 0; rejected < 200; rejected++) await once(rejections, 'one')
     t.match(await health(), { status: 'ok' }, 'monitoring gets its answer')
     t.match(
       await append(early, 'early', 0, batchOf(['served'])),

@@ -54,7 +54,7 @@ const status = {
 interface Played {
   readonly run: (...args: string[]) => Promise<Output>
   /** What the controller was asked to change. */
-  readonly asked: AnyMessage[]
+  readonly requested: AnyMessage[]
   readonly address: string
 }
 
@@ -69,29 +69,29 @@ async function play (
     names?: Record<number, string>
   } = {}
 ): Promise<Played> {
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   let moving: AnyMessage['partitions'] = []
   const kit = await NetworkKit.open(t, {
     images,
     cluster: clusterImage(brokers),
     controller: (message, out) => {
-      const answer = (fields: object): void =>
+      const respond = (fields: object): void =>
         out.tell(message.replyTo, { correlation: message.correlation, ...fields } as unknown as Message)
       const { replyTo, correlation, ...request } = message
-      if (!['describe-quorum', 'list-reassignments'].includes(message.kind)) asked.push(request)
+      if (!['describe-quorum', 'list-reassignments'].includes(message.kind)) requested.push(request)
       switch (message.kind) {
         case 'describe-quorum':
-          answer({
+          respond({
             ...status,
             brokers: status.brokers.map(broker => ({ ...broker, name: names[broker.nodeId] ?? broker.name }))
           })
           break
         case 'list-reassignments':
-          answer({ kind: 'reassignments-listed', ...fine, partitions: moving })
+          respond({ kind: 'reassignments-listed', ...fine, partitions: moving })
           if (moving.length > 0 && --polls <= 0) moving = []
           break
         case 'alter-reassignments':
-          answer({
+          respond({
             kind: 'reassignments-altered',
             ...fine,
             results: message.partitions.map(({ topic, partition }: AnyMessage) => ({ topic, partition, ...fine }))
@@ -107,20 +107,20 @@ async function play (
           }
           break
         case 'elect-leaders':
-          answer({
+          respond({
             kind: 'elections-held',
             ...fine,
             results: message.partitions.map(({ topic, partition }: AnyMessage) => ({ topic, partition, ...elections }))
           })
           break
         case 'drain-broker':
-          answer({ kind: 'broker-drained', ...fine, partitionsLeft: left.length > 1 ? left.shift() : left[0] })
+          respond({ kind: 'broker-drained', ...fine, partitionsLeft: left.length > 1 ? left.shift() : left[0] })
           break
         case 'finalize-feature':
-          answer({ kind: 'feature-answered', ...raising, level: message.level })
+          respond({ kind: 'feature-answered', ...raising, level: message.level })
           break
         case 'remove-broker':
-          answer({
+          respond({
             kind: 'broker-removed',
             errorCode: ErrorCode.INVALID_REQUEST,
             errorMessage: 'broker 3 holds 4 replicas: drain it first'
@@ -131,13 +131,13 @@ async function play (
   })
   return {
     run: async (...args) => await runHere(t, ['cluster', ...args, '--broker', kit.address]),
-    asked,
+    requested,
     address: kit.address
   }
 }
 
 t.test('upgrade raises the level, or names the broker that is in the way', async t => {
-  const { run, asked } = await play(t)
+  const { run, requested } = await play(t)
   const [kind, level] = ['finalize-feature', featureRange.max]
   t.match(await run('upgrade', '--dry-run'), {
     code: 0,
@@ -145,7 +145,7 @@ t.test('upgrade raises the level, or names the broker that is in the way', async
   })
   t.match(await run('upgrade'), { code: 0, stdout: `the cluster works at feature level ${level}\n` })
   t.same(JSON.parse((await run('upgrade', '--json')).stdout), { featureLevel: level, possibleLevel: level })
-  t.match(asked, [
+  t.match(requested, [
     { kind, level, validateOnly: true },
     { kind, level, validateOnly: false },
     { kind, level, validateOnly: false }
@@ -192,20 +192,20 @@ t.test("status: brokers, the controller's group, and what is missing", async t =
 })
 
 t.test('add: a broker gets its share, in as few moves as that takes', async t => {
-  const { run, asked } = await play(t, { polls: 3 })
+  const { run, requested } = await play(t, { polls: 3 })
   const planned = await run('add', 'broker-4', '--dry-run')
   t.match(planned.stdout, /^broker 4 \(broker-4\) gets a replica of 3 partitions\n[\s\S]*│ t +│ \d +│/)
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
   const added = await run('add', '4', '--wait')
   t.match(added, { code: 0, stdout: /moved 3 partitions\n$/ })
-  t.strictSame(asked[0], { kind: 'drain-broker', nodeId: 4, drain: false }, 'it was draining')
-  const moves = asked[1]!.partitions as Array<{ topic: string, partition: number, replicas: number[] }>
+  t.strictSame(requested[0], { kind: 'drain-broker', nodeId: 4, drain: false }, 'it was draining')
+  const moves = requested[1]!.partitions as Array<{ topic: string, partition: number, replicas: number[] }>
   t.equal(moves.length, 3)
   for (const { partition, replicas: to } of moves) {
     t.equal(to.filter(id => replicas[partition]!.includes(id)).length, 1, 'one of two stays')
   }
   t.equal(
-    asked[1]!.allowReplicationFactorChange,
+    requested[1]!.allowReplicationFactorChange,
     false,
     'a drain that began to move one a moment ago is not taken for its replicas'
   )
@@ -218,14 +218,14 @@ t.test('add: a broker gets its share, in as few moves as that takes', async t =>
 })
 
 t.test('drain: the controller empties a broker; the plan shows where things could go', async t => {
-  const { run, asked } = await play(t, { left: [4, 4, 2, 0] })
+  const { run, requested } = await play(t, { left: [4, 4, 2, 0] })
   const planned = await run('drain', '3', '--dry-run', '--json')
   const { moves } = JSON.parse(planned.stdout)
   t.equal(moves.length, 4)
   for (const { from, to } of moves) {
     t.ok(from.includes(3) && !to.includes(3) && !to.includes(4) && !to.includes(5) && new Set(to).size === 2)
   }
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
   t.match(
     (await run('drain', 'broker-3')).stdout,
     /^broker 3 \(broker-3\) gives up its replicas of 4 partitions[\s\S]*the controller moves them/
@@ -235,11 +235,11 @@ t.test('drain: the controller empties a broker; the plan shows where things coul
     /broker 3 \(broker-3\) is empty: it can be stopped, and taken off with: npm run -s ringmq -- cluster remove 3 --broker \S+\n$/
   )
   t.strictSame(
-    new Set(asked.map(message => JSON.stringify(message))),
+    new Set(requested.map(message => JSON.stringify(message))),
     new Set([JSON.stringify({ kind: 'drain-broker', nodeId: 3, drain: true })])
   )
   t.match(await run('drain', '3', '--undo'), { code: 0, stdout: 'broker 3 (broker-3) takes partitions again\n' })
-  t.strictSame(asked.at(-1), { kind: 'drain-broker', nodeId: 3, drain: false })
+  t.strictSame(requested.at(-1), { kind: 'drain-broker', nodeId: 3, drain: false })
   t.match(await run('remove', '3'), {
     code: 7,
     stderr: /^ringmq: the broker refused: broker 3 holds 4 replicas: drain it first \(INVALID_REQUEST\)\n$/
@@ -247,7 +247,7 @@ t.test('drain: the controller empties a broker; the plan shows where things coul
 })
 
 t.test('a word that is the number of one broker and the name of another chooses neither', async t => {
-  const { run, asked } = await play(t, { names: { 1: '3', 2: '2', 3: '1' } })
+  const { run, requested } = await play(t, { names: { 1: '3', 2: '2', 3: '1' } })
   for (const args of [
     ['drain', '1'],
     ['add', '1'],
@@ -260,7 +260,7 @@ t.test('a word that is the number of one broker and the name of another chooses 
       stderr: /^ringmq: "1" may be either of two brokers, 1 \(3\), 3 \(1\); add --id .*--name/
     }, args.join(' '))
   }
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
   t.match(await run('drain', '--id', '1', '--undo'), { code: 0, stdout: /^broker 1 \(3\) takes/ })
   t.match(await run('drain', '--name=1', '--undo'), { code: 0, stdout: /^broker 3 \(1\) takes/ })
   t.match(await run('drain', '2', '--undo'), { code: 0, stdout: /^broker 2 \(2\) takes/ })
@@ -288,20 +288,20 @@ t.test('a wait ends, the move does not', async t => {
 })
 
 t.test('move', async t => {
-  const { run, asked } = await play(t, { polls: 2 })
+  const { run, requested } = await play(t, { polls: 2 })
   t.match(await run('move', topic, '0', '--to', 'broker-4,2', '--wait'), {
     code: 0,
     stdout: /^t\/0 moves\n[\s\S]*│ t +│ 0 +│ 1 2 +│ 4 2 │[\s\S]*moved 1 partition\n$/
   })
-  t.strictSame(asked, [{
+  t.strictSame(requested, [{
     kind: 'alter-reassignments',
     partitions: [{ topic, partition: 0, replicas: [4, 2] }],
     allowReplicationFactorChange: true
   }])
   t.match(await run('move', topic, '0', '--to', '1,2'), { code: 0, stdout: 't/0 is on 1 2 already\n' })
-  t.equal(asked.length, 1)
+  t.equal(requested.length, 1)
   t.match(await run('move', topic, '0', '--cancel'), { code: 0 })
-  t.match(asked[1], { partitions: [{ topic, partition: 0, replicas: null }] })
+  t.match(requested[1], { partitions: [{ topic, partition: 0, replicas: null }] })
   for (
     const [args, code, stderr] of [
       [['0', '--to', '1,1'], 2, /different brokers/],
@@ -316,9 +316,9 @@ t.test('move', async t => {
 })
 
 t.test('transfer-leader: the new leader becomes the preferred one, so that it stays', async t => {
-  const { run, asked } = await play(t)
+  const { run, requested } = await play(t)
   t.match(await run('transfer-leader', topic, '0', '--to', '2'), { code: 0, stdout: 'broker 2 (broker-2) leads t/0\n' })
-  t.match(asked, [
+  t.match(requested, [
     {
       kind: 'alter-reassignments',
       partitions: [{ topic, partition: 0, replicas: [2, 1] }],
@@ -336,7 +336,7 @@ t.test('transfer-leader: the new leader becomes the preferred one, so that it st
     code: 0,
     stdout: 'broker 1 (broker-1) leads t/0 already\n'
   })
-  t.equal(content.asked.length, 1, 'the order is as it should be')
+  t.equal(content.requested.length, 1, 'the order is as it should be')
   const behind = await play(t, {
     elections: { errorCode: ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, errorMessage: 'no' }
   })

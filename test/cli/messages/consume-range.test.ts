@@ -74,15 +74,15 @@ t.test('the newest messages of all partitions, though markers take up offsets', 
 
 t.test('the messages of a key', async t => {
   await createTopic(client, 'keys', 3, forEver)
-  const [usual, other] = [0, 1].map(more => (keyPartition(Buffer.from('a'), 3) + more) % 3) as [number, number]
+  const [defaultValue, other] = [0, 1].map(more => (keyPartition(Buffer.from('a'), 3) + more) % 3) as [number, number]
   const keyed = (...values: string[]): Uint8Array =>
     batchOf([], { records: values.map(value => ({ key: value[0]!, value })) })
-  await append(client, 'keys', usual, keyed('a1', 'b1', 'a2', 'b2', 'a3', 'b3', 'b4'))
+  await append(client, 'keys', defaultValue, keyed('a1', 'b1', 'a2', 'b2', 'a3', 'b3', 'b4'))
   await append(client, 'keys', other, keyed('a9'))
   t.match(await consume('--topic', 'keys', '--key', 'a'), {
     code: 0,
     lines: ['a1', 'a2', 'a3'],
-    stderr: new RegExp(`^note: reads only partition ${usual}, .*--partition -1 reads all\n$`)
+    stderr: new RegExp(`^note: reads only partition ${defaultValue}, .*--partition -1 reads all\n$`)
   })
   t.match(await consume('--topic', 'keys', '--key', 'a', '--from', '-2'), { code: 0, lines: ['a2', 'a3'] })
   t.match(await consume('--topic', 'keys', '--key', 'a', '--partition', '-1'), {

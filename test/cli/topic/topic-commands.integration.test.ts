@@ -82,9 +82,9 @@ t.test('describe-topic shows partitions that nobody leads as well', async t => {
 })
 
 t.test('create-topic asks for replicas, and says what two of them are worth', async t => {
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const run = await open(t, message => {
-    asked.push(message)
+    requested.push(message)
     return {
       kind: 'topics-created',
       results: [{
@@ -103,12 +103,12 @@ t.test('create-topic asks for replicas, and says what two of them are worth', as
     stdout: 'created topic new: 4 partitions, 3 replicas\n',
     stderr: ''
   })
-  t.match(asked, [{ topics: [{ name: 'new', partitions: 4, replicas: 3, assignments: null }] }])
+  t.match(requested, [{ topics: [{ name: 'new', partitions: 4, replicas: 3, assignments: null }] }])
   t.match(
     await run('create-topic', '--topic', 'new', '--config', 'retention.ms=1000', '--config=segment.bytes=65536'),
     { code: 0 }
   )
-  t.same(asked[1]!.topics[0].config, { 'retention.ms': '1000', 'segment.bytes': '65536' })
+  t.same(requested[1]!.topics[0].config, { 'retention.ms': '1000', 'segment.bytes': '65536' })
   t.match(await run('create-topic', '--topic', 'new', '--config', 'none.json'), {
     code: 1,
     stderr: /^ringmq: cannot read the configuration none.json/
@@ -146,7 +146,7 @@ t.test('settings of a topic, with a broker', async t => {
   })
   t.same(await own(), { 'retention.ms': '5000', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
 
-  const refused: ReadonlyArray<[args: string[], code: number, stderr: RegExp]> = [
+  const rejected: ReadonlyArray<[args: string[], code: number, stderr: RegExp]> = [
     [
       ['topic', 'alter', '--topic', 'orders', '--config', 'ringmq.delay_max=5'],
       7,
@@ -167,7 +167,7 @@ t.test('settings of a topic, with a broker', async t => {
     [['topic', 'alter', '--config', 'retention.ms=5000'], 2, /^ringmq: no topic named; use --topic NAME/],
     [['list-topics', '--config', 'retention.ms=5000'], 1, /^ringmq: cannot read the configuration retention\.ms=5000/]
   ]
-  for (const [args, code, stderr] of refused) t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
+  for (const [args, code, stderr] of rejected) t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
   t.same(await own(), { 'retention.ms': '5000', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
 })
 
@@ -188,7 +188,9 @@ t.test('internal topics are counted apart', async t => {
   ]
   const { host, port } = await serveApis(t, (_api, { topics: names = null }) => ({
     brokers: [],
-    topics: topics.filter(({ name }) => names === null || names.some((asked: { name: string }) => asked.name === name)),
+    topics: topics.filter(({ name }) =>
+      names === null || names.some((requested: { name: string }) => requested.name === name)
+    ),
     results: []
   }))
   const run = async (...args: string[]): Promise<Output> => await runHere(t, [...args, '--broker', `${host}:${port}`])

@@ -4,17 +4,17 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { serveApis } from '../kit.ts'
 
-type Answer = (node: number, request: any) => object
+type Response = (node: number, request: any) => object
 
 /** Two brokers, 1 and 2. Metadata is answered already. */
-async function open (t: Test, answers: Readonly<Record<string, Answer>>): Promise<GroupAdmin> {
+async function open (t: Test, responses: Readonly<Record<string, Response>>): Promise<GroupAdmin> {
   const brokers: Array<{ nodeId: number, host: string, port: number }> = []
   for (const nodeId of [1, 2]) {
     brokers.push({
       nodeId,
       ...await serveApis(
         t,
-        (api, request) => api === 'metadata' ? { brokers, topics: [] } : answers[api]!(nodeId, request)
+        (api, request) => api === 'metadata' ? { brokers, topics: [] } : responses[api]!(nodeId, request)
       )
     })
   }
@@ -39,7 +39,7 @@ const described = (groupId: string, groupState: string, memberCount = 0): object
   }))
 })
 
-const coordinatedBy = (nodeId: (group: string) => number): Answer => (_node, { coordinatorKeys }) => ({
+const coordinatedBy = (nodeId: (group: string) => number): Response => (_node, { coordinatorKeys }) => ({
   coordinators: coordinatorKeys.map((key: string) => ({
     key,
     nodeId: nodeId(key),
@@ -93,11 +93,11 @@ t.test('the groups of all brokers, each asked of its own coordinator', async t =
 
 t.test('a coordinator that moves, or is not ready yet, is asked for again', async t => {
   const errors = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NONE]
-  const asked: number[] = []
+  const requested: number[] = []
   const admin = await open(t, {
-    findCoordinator: coordinatedBy(() => asked.length === 0 ? 1 : 2),
+    findCoordinator: coordinatedBy(() => requested.length === 0 ? 1 : 2),
     offsetFetch: node => {
-      asked.push(node)
+      requested.push(node)
       return {
         errorCode: errors.shift()!,
         topics: [{
@@ -112,6 +112,6 @@ t.test('a coordinator that moves, or is not ready yet, is asked for again', asyn
     deleteGroups: () => ({ results: [{ groupId: 'a', errorCode: ErrorCode.NON_EMPTY_GROUP }] })
   })
   t.same(await admin.offsets('a'), [{ topic: 't', partition: 1, offset: 5 }])
-  t.same(asked, [1, 2, 2])
+  t.same(requested, [1, 2, 2])
   await t.rejects(admin.delete('a'), { code: 'NON_EMPTY_GROUP' }, 'what will not change is told at once')
 })

@@ -95,7 +95,7 @@ t.test('a committed offset below the start; markers before the next message; a p
 t.test('many partitions are asked for their first unread message at once', async t => {
   const count = 10
   const all = Promise.withResolvers<undefined>()
-  let asked = 0
+  let requested = 0
   const address = await serveApis(t, async (api, request) => {
     const partitions = request.topics[0]?.partitions ?? []
     if (api === 'listOffsets') {
@@ -111,7 +111,7 @@ t.test('many partitions are asked for their first unread message at once', async
       }
     }
     if (api === 'fetch') {
-      if (++asked === count) all.resolve(undefined)
+      if (++requested === count) all.resolve(undefined)
       await all.promise
       const { index } = partitions[0]
       return {

@@ -10,17 +10,17 @@ import { ClosedError, ConnectionError } from '../../../src/client/errors/connect
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { closedAddresses, serve, serveApis } from '../kit.ts'
 
-function answer (correlationId: number, producerId: number): Buffer {
+function respond (correlationId: number, producerId: number): Buffer {
   const writer = new Writer()
   writeResponse(writer, initProducerId, 4, correlationId, { errorCode: 0, producerId, producerEpoch: 0 })
   return Buffer.concat(writer.finish())
 }
 
 const ask = (connection: Connection): Promise<{ producerId: number }> =>
-  connection.ask(initProducerId, 4, { transactionTimeoutMs: 1 })
+  connection.request(initProducerId, 4, { transactionTimeoutMs: 1 })
 
 t.test('answers find their requests however they are cut', async t => {
-  const bytes = Buffer.concat([answer(1, 11), answer(2, 22), answer(3, 33)])
+  const bytes = Buffer.concat([respond(1, 11), respond(2, 22), respond(3, 33)])
   for (const size of [1, 3, 7, 30, bytes.length]) {
     const address = await serve(t, socket => {
       socket.setNoDelay(true).once('data', () => {
@@ -31,8 +31,8 @@ t.test('answers find their requests however they are cut', async t => {
       })
     })
     const connection = new Connection(address, { silenceMs: 10_000 })
-    const answers = await Promise.all([ask(connection), ask(connection), ask(connection)])
-    t.same(answers.map(({ producerId }) => producerId), [11, 22, 33], `pieces of ${size} bytes`)
+    const responses = await Promise.all([ask(connection), ask(connection), ask(connection)])
+    t.same(responses.map(({ producerId }) => producerId), [11, 22, 33], `pieces of ${size} bytes`)
     connection.close()
   }
 })
@@ -41,7 +41,7 @@ t.test('whatever goes wrong rejects every request that waits, and says where', a
   const cases: ReadonlyArray<[code: string, handle: (socket: Socket) => void]> = [
     ['ENDED', socket => socket.once('data', () => socket.end())],
     ['GARBLED', socket => socket.once('data', () => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'))],
-    ['GARBLED', socket => socket.once('data', () => socket.write(answer(7, 1)))],
+    ['GARBLED', socket => socket.once('data', () => socket.write(respond(7, 1)))],
     ['TIMEOUT', () => {}]
   ]
   for (const [code, handle] of cases) {
@@ -64,7 +64,7 @@ t.test('a request that the protocol has no room for is refused, and the next one
   const connection = new Connection(address, { silenceMs: 10_000 })
   t.teardown(() => connection.close())
   const transactionalId = 'x'.repeat(33_000)
-  await t.rejects(connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), {
+  await t.rejects(connection.request(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), {
     name: 'RangeError',
     message: /^"x+…" is too long: it has 33000 bytes/
   })
@@ -73,11 +73,11 @@ t.test('a request that the protocol has no room for is refused, and the next one
 })
 
 t.test('close ends what waits at once, and nothing is tried again', async t => {
-  const asked = Promise.withResolvers<void>()
-  const address = await serve(t, socket => socket.once('data', () => asked.resolve()))
+  const requested = Promise.withResolvers<void>()
+  const address = await serve(t, socket => socket.once('data', () => requested.resolve()))
   const cluster = new Cluster({ brokers: [address], timeoutMs: 600_000 })
   const waiting = cluster.producerIdentity()
-  await asked.promise
+  await requested.promise
   cluster.close()
   await t.rejects(waiting, ClosedError)
   await t.rejects(cluster.topics(null), ClosedError)

@@ -75,17 +75,17 @@ for (const [name, way] of Object.entries(ways)) {
 }
 
 t.test('also with a broker that takes commits only by name', async t => {
-  const { ask } = Connection.prototype
+  const { request: original } = Connection.prototype
   const versions = new Set<number>()
-  Connection.prototype.ask = async function (api, version, request) {
+  Connection.prototype.request = async function (api, version, request) {
     if (api.name === 'offsetCommit') versions.add(version)
-    const answer = await ask.call(this, api, version, request)
+    const response = await original.call(this, api, version, request)
     return (api.name === 'apiVersions'
-      ? { ...answer, apiKeys: [{ apiKey: offsetCommit.key, minVersion: 2, maxVersion: 9 }] }
-      : answer) as never
+      ? { ...response, apiKeys: [{ apiKey: offsetCommit.key, minVersion: 2, maxVersion: 9 }] }
+      : response) as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = original
   })
   await readsAll(t, ways.run)
   t.same([...versions], [8])
@@ -134,7 +134,7 @@ for (const start of ['earliest', 'latest'] as const) {
     const { broker, client, raw } = await openNumbers(t)
     await createTopic(raw, 'letters')
     const told: unknown[] = []
-    let portions = 0
+    let batches = 0
     const running = client.transactionalConsumer({
       ...group,
       topics: ['numbers', 'letters'],
@@ -143,13 +143,13 @@ for (const start of ['earliest', 'latest'] as const) {
       onError: error => told.push(error)
     }).run(async (messages, tx) => {
       for (const { value } of messages) await tx.send({ topic: 'copies', value })
-      if (++portions > 1) return
+      if (++batches > 1) return
       await deleteTopic(raw, 'numbers')
       await put(raw, ['a'], 0, 'letters')
     })
     if (start === 'latest') await until(async () => (await committedBy(raw))[0] === 0)
     await put(raw, ['0'])
-    await until(async () => portions > 1 && (await valuesIn(broker.address, 'copies')).length > 0)
+    await until(async () => batches > 1 && (await valuesIn(broker.address, 'copies')).length > 0)
     t.match(told[0], {
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
       message: 'the transaction was aborted, as topic numbers was deleted during the work on its messages'
@@ -176,19 +176,19 @@ t.test('one broker that has not heard of a topic does not decide about its offse
     onError: () => {}
   })
   const generation = (await member.join(new AbortController().signal))!
-  const { ask } = Connection.prototype
+  const { request: original } = Connection.prototype
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = original
   })
   const sent: string[] = []
   /** These requests are answered wrongly, one after the other. */
   const faults: string[] = []
-  Connection.prototype.ask = async function (this: Connection, api, version, request) {
+  Connection.prototype.request = async function (this: Connection, api, version, request) {
     sent.push(api.name)
-    if (faults[0] !== api.name) return await ask.call(this, api, version, request)
+    if (faults[0] !== api.name) return await original.call(this, api, version, request)
     if (faults.shift() === 'offsetCommit') throw new BrokerError(ErrorCode.NOT_COORDINATOR)
-    return { ...await ask.call(this, api, version, request) as object, topics: [] }
-  } as Connection['ask']
+    return { ...await original.call(this, api, version, request) as object, topics: [] }
+  } as Connection['request']
 
   faults.push('offsetCommit', 'metadata')
   await member.commit(generation, [{ topic: 'numbers', partition: 0, offset: 5 }])

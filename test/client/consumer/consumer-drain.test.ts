@@ -85,13 +85,13 @@ t.test('a retrying consumer commits what is finished as soon as it is told to st
 t.test('a portion that is too much for a transaction comes again in smaller ones', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, numbers(16))
-  const portions: string[][] = []
+  const batches: string[][] = []
   const consumer = client.transactionalConsumer({ ...group, timeout: '1s', retries: 0 })
   const running = consumer.run(async (messages, { signal }) => {
-    portions.push(valuesOf(messages))
+    batches.push(valuesOf(messages))
     if (messages.length === 16) await once(signal, 'abort')
   })
   await until(async () => (await committedBy(raw))[0] === 16)
   await Promise.all([consumer.close(), running])
-  t.same(portions.slice(0, 2), [numbers(16), ['0']])
+  t.same(batches.slice(0, 2), [numbers(16), ['0']])
 })

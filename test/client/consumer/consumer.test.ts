@@ -28,9 +28,9 @@ t.test('a group goes on where it was', async t => {
   const read = async (count: number): Promise<ConsumedMessage[]> => {
     const messages: ConsumedMessage[] = []
     const stop = new AbortController()
-    await client.consumer({ ...group, maxMessages: 5 }).run(portion => {
-      t.ok(portion.length <= 5)
-      messages.push(...portion)
+    await client.consumer({ ...group, maxMessages: 5 }).run(batch => {
+      t.ok(batch.length <= 5)
+      messages.push(...batch)
       if (messages.length >= count) stop.abort()
     }, { signal: stop.signal })
     return messages

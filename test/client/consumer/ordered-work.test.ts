@@ -20,13 +20,13 @@ const plan = fc.record({
     fc.record({ partition: fc.nat(2), key: fc.option(fc.constantFrom('a', 'b', 'c')), turns: fc.nat(4) }),
     { minLength: 1, maxLength: 60 }
   ),
-  portion: fc.integer({ min: 1, max: 20 }),
+  batch: fc.integer({ min: 1, max: 20 }),
   leaveAfter: fc.option(fc.nat(60))
 })
 
 t.test('whatever the messages take', async t => {
   await fc.assert(
-    fc.asyncProperty(plan, async ({ concurrency, orderBy, messages: planned, portion, leaveAfter }) => {
+    fc.asyncProperty(plan, async ({ concurrency, orderBy, messages: planned, batch, leaveAfter }) => {
       const over = new AbortController()
       const commits: NextOffset[][] = []
       const done = new Set<ConsumedMessage>()
@@ -58,7 +58,7 @@ t.test('whatever the messages take', async t => {
           throw error
         }
       } as unknown as MessageFeed
-      const underWay = new Map<string, number>()
+      const inFlight = new Map<string, number>()
       const begun = new Map<string, number>()
       const generation = {} as Generation
       const never = new AbortController().signal
@@ -81,21 +81,21 @@ t.test('whatever the messages take', async t => {
           const name = orderBy === 'partition'
             ? String(message.partition)
             : `${message.partition} ${String(message.key ?? message.offset)}`
-          if (underWay.has(name)) {
+          if (inFlight.has(name)) {
             throw new Error('two that belong together are under way')
           }
           if (message.offset < (begun.get(name) ?? 0)) throw new Error('the order is wrong')
-          underWay.set(name, message.offset)
+          inFlight.set(name, message.offset)
           begun.set(name, message.offset)
-          if (underWay.size > concurrency) throw new Error('too many are under way')
+          if (inFlight.size > concurrency) throw new Error('too many are under way')
           await turns(planned[messages.indexOf(message)]!.turns)
-          underWay.delete(name)
+          inFlight.delete(name)
           done.add(message)
           if (done.size === leaveAfter) over.abort()
         }
       )
-      for (let at = 0; at < messages.length; at += portion) {
-        const taken = messages.slice(at, at + portion)
+      for (let at = 0; at < messages.length; at += batch) {
+        const taken = messages.slice(at, at + batch)
         await work.process({
           messages: taken,
           next: [
@@ -110,7 +110,7 @@ t.test('whatever the messages take', async t => {
       }
       over.abort()
       await work.finish()
-      t.equal(underWay.size, 0)
+      t.equal(inFlight.size, 0)
       const last = new Map(commits.flat().map(next => [next.partition, next]))
       const finished = new FinishedOffsets(last.values())
       for (const partition of new Set(messages.map(({ partition }) => partition))) {

@@ -5,30 +5,30 @@ import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
 import { openClient } from '../../../src/client/open-client.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { baseSequenceOf, producerIdOf } from '../../../src/record/record-batch.ts'
-import { leaderAnswer, serveApis, topicId, valuesOf } from '../kit.ts'
+import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
 interface Sent {
   readonly producer: number
   readonly sequence: number
   readonly values: readonly string[]
 }
-type Answer = { errorCode: number, errorMessage?: string, badRecord?: number }
+type Response = { errorCode: number, errorMessage?: string, badRecord?: number }
 
 /** A broker that leads everything, and answers each batch as `answer` says. */
 async function open (
   t: Test,
-  answer: (sent: Sent, count: number) => Answer
+  respond: (sent: Sent, count: number) => Response
 ): Promise<{ client: RingMQ, sent: Sent[] }> {
   const sent: Sent[] = []
   let offset = 0
   let producers = 0
   const address = await serveApis(t, (api, request) => {
-    const known = leaderAnswer(api, address, () => ++producers)
+    const known = leaderResponse(api, address, () => ++producers)
     if (known !== undefined) return known
     const { records } = request.topics[0].partitions[0]
     const values = valuesOf(records)
     const batch = { producer: producerIdOf(records, 0), sequence: baseSequenceOf(records, 0), values }
-    const said = answer(batch, sent.push(batch))
+    const said = respond(batch, sent.push(batch))
     const baseOffset = said.errorCode === 0 ? offset : -1
     if (said.errorCode === 0) offset += values.length
     return { topics: [{ topicId, partitions: [{ index: 0, errorMessage: null, baseOffset, ...said }] }] }
@@ -43,7 +43,7 @@ t.test('a broker that has no delayed messages is named, at once', async t => {
   const address = await serveApis(
     t,
     api =>
-      leaderAnswer(api, address, () => 1) ??
+      leaderResponse(api, address, () => 1) ??
         (api === 'apiVersions' ? { errorCode: 0, apiKeys: [], supportedFeatures: features } : 'end')
   )
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 60_000 })
@@ -62,15 +62,15 @@ t.test('messages without a key go round the partitions that have a leader', asyn
   const used: number[] = []
   const address = await serveApis(t, (api, request) => {
     if (api === 'delayedProduce') used.push(request.topics[0].partitions[0].index)
-    const answer = leaderAnswer(api, address, () => 1) as any
+    const response = leaderResponse(api, address, () => 1) as any
     if (api === 'metadata') {
-      answer.topics[0].partitions = [0, 1, 2, 3].map(index => ({
-        ...answer.topics[0].partitions[0],
+      response.topics[0].partitions = [0, 1, 2, 3].map(index => ({
+        ...response.topics[0].partitions[0],
         index,
         leaderId: index === 1 ? -1 : 1
       }))
     }
-    return answer ??
+    return response ??
       { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
   })
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`] })
@@ -80,25 +80,25 @@ t.test('messages without a key go round the partitions that have a leader', asyn
 })
 
 t.test('a message that cannot be cancelled at this moment is asked for again; others are answered at once', async t => {
-  const asked: number[][] = []
+  const requested: number[][] = []
   const address = await serveApis(t, (api, request) => {
-    const known = leaderAnswer(api, address, () => 1)
+    const known = leaderResponse(api, address, () => 1)
     if (known !== undefined) return known
     const { messages } = request.topics[0].partitions[0]
-    asked.push(messages.map(({ offset }: { offset: number }) => offset))
-    const answers = messages.map(({ offset }: { offset: number }) => ({
+    requested.push(messages.map(({ offset }: { offset: number }) => offset))
+    const responses = messages.map(({ offset }: { offset: number }) => ({
       offset,
-      errorCode: offset === 2 && asked.length < 3 ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE,
+      errorCode: offset === 2 && requested.length < 3 ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE,
       state: PendingStatus.cancelled
     }))
-    return { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, messages: answers }] }] }
+    return { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, messages: responses }] }] }
   })
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`] })
   t.match(
     await Promise.all([1, 2, 3].map(async offset => await client.delayedProducer().cancel(idOf(offset)))),
     [1, 2, 3].map(offset => ({ id: idOf(offset), state: 'cancelled' }))
   )
-  t.same(asked, [[1, 2, 3], [2], [2]])
+  t.same(requested, [[1, 2, 3], [2], [2]])
   await client.close()
 })
 
@@ -115,21 +115,21 @@ t.test('a leader that hangs is left for the next one', async t => {
           leader = 1
         }
         if (hangs && nodeId === 0) return await new Promise(() => {})
-        const answer = leaderAnswer(api, brokers[0]!, () => 1) as any
+        const response = leaderResponse(api, brokers[0]!, () => 1) as any
         if (api === 'metadata') {
           return {
             brokers,
-            topics: [{ ...answer.topics[0], partitions: [{ ...answer.topics[0].partitions[0], leaderId: leader }] }]
+            topics: [{ ...response.topics[0], partitions: [{ ...response.topics[0].partitions[0], leaderId: leader }] }]
           }
         }
-        return answer ??
+        return response ??
           { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
       })
     })
   }
   await serve(0)
   await serve(1)
-  const { delayed: { writer }, router } = openClient({ brokers, timeoutMs: 60_000, answerMs: 300 })
+  const { delayed: { writer }, router } = openClient({ brokers, timeoutMs: 60_000, responseTimeoutMs: 300 })
   t.same(await writer.put({ topic: 'orders', value: '' }, { header: 'ringmq-delay-ms', value: 1, ownId: undefined }), {
     id: idOf(5)
   })

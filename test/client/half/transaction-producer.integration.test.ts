@@ -143,17 +143,17 @@ t.test('wrong values are refused in words', async t => {
     t.throws(() => client.transactionProducer(options), { name: 'RingMQError', code: 'INVALID_ARGUMENT' })
   }
   const producer = client.transactionProducer(good)
-  const refused = async (message: object, options?: object): Promise<void> => {
+  const rejected = async (message: object, options?: object): Promise<void> => {
     await t.rejects(
       producer.sendTransactional({ topic: 'orders', value: 'x', ...message }, options),
       new RingMQError('INVALID_ARGUMENT', '').constructor
     )
   }
-  await refused({ topic: 'others' })
-  await refused({ value: 7 })
-  await refused({}, { transactionId: '' })
-  await refused({}, { transactionId: 'x'.repeat(251) })
-  await refused({}, { checkAfter: 'soon' })
+  await rejected({ topic: 'others' })
+  await rejected({ value: 7 })
+  await rejected({}, { transactionId: '' })
+  await rejected({}, { transactionId: 'x'.repeat(251) })
+  await rejected({}, { checkAfter: 'soon' })
   await t.rejects(producer.sendTransactional({ topic: 'orders', value: 'x' }, { transactionID: 'order-17' } as never), {
     code: 'INVALID_ARGUMENT',
     message: 'there is no option transactionID; did you mean transactionId?'

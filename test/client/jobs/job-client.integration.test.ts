@@ -21,7 +21,7 @@ function open (t: Test, ...brokers: readonly Broker[]): Opened {
   const cluster = new Cluster({
     brokers: brokers.map(({ address }) => parseAddress(address)!),
     timeoutMs: 60_000,
-    answerMs: 10_000
+    responseTimeoutMs: 10_000
   })
   t.teardown(() => cluster.close())
   return { cluster, jobs: new JobClient(cluster) }
@@ -150,20 +150,20 @@ t.test('a client leaves at the moment at which its job comes: the job does not w
 })
 
 t.test('after an answer was lost, a put is sent again only with ids of its own, and a finish always', async t => {
-  const asked: string[] = []
+  const requested: string[] = []
   const address = await serveJobs(t, api => {
-    asked.push(api)
-    if (asked.filter(other => other === api).length === 1) return 'end'
+    requested.push(api)
+    if (requested.filter(other => other === api).length === 1) return 'end'
     return api === 'jobPut' ? { errorCode: 0, ids: [1] } : { errorCode: 0, jobs: [{ isDone: true, isRepeated: true }] }
   })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   const jobs = new JobClient(cluster)
   t.same(await jobs.put([newJob('a', { uniqueId: 'x' })]), [{ id: 1, isNew: true }])
-  asked.splice(0)
+  requested.splice(0)
   await t.rejects(jobs.put([newJob('a', { uniqueId: 'x' }), newJob('a')]), { code: 'ENDED', canRetry: true })
   t.match(await jobs.finish([deleted(1, 1)]), [{ isDone: true, isRepeated: false }], 'it did so itself')
-  t.equal(asked.filter(api => api === 'jobFinish').length, 2)
+  t.equal(requested.filter(api => api === 'jobFinish').length, 2)
 })
 
 t.test('a broker without a job queue is named', async t => {

@@ -8,10 +8,10 @@ import { until } from '../../until.ts'
 import { serveApis } from '../kit.ts'
 
 t.test('requests leave a silent leader when a replica names another one', async t => {
-  let [leaderId, unanswered] = [1, 0]
+  let [leaderId, outstanding] = [1, 0]
   const brokers: Array<{ nodeId: number, host: string, port: number }> = []
   const job = { id: 7, tube: 'a', priority: 0, ttrMs: 1, attempts: 1, body: new Uint8Array(0) }
-  const answer = (node: number, api: string): object => {
+  const respond = (node: number, api: string): object => {
     if (api === 'metadata' && (node === leaderId || node !== 1)) {
       const partition = {
         errorCode: 0,
@@ -24,16 +24,16 @@ t.test('requests leave a silent leader when a replica names another one', async 
       return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
     }
     if (node === 2) return { errorCode: 0, jobs: [job] }
-    unanswered++
+    outstanding++
     return new Promise(() => {})
   }
-  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, api => answer(nodeId, api)) })
+  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, api => respond(nodeId, api)) })
   const cluster = new Cluster({ brokers: brokers.slice(0, 1), timeoutMs: 600_000 })
   t.teardown(() => cluster.close())
   const client = new JobClient(cluster)
   const reserving = client.reserve(['a'], { token: 1, waitMs: Infinity })
   const putting = t.rejects(client.put([{ ...job, delayMs: 0 }]), { code: 'REQUEST_TIMED_OUT' }, 'it may be stored')
-  await until(() => unanswered === 2)
+  await until(() => outstanding === 2)
   leaderId = 2
   t.match(await reserving, [{ id: 7 }])
   await putting
@@ -43,7 +43,7 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
   let [leaderId, isWaiting, isEnded] = [1, false, false]
   const brokers: Array<{ nodeId: number, host: string, port: number }> = []
   const reserved = Promise.withResolvers<object>()
-  const answer = (api: string, request: { endsWait?: boolean }): object => {
+  const respond = (api: string, request: { endsWait?: boolean }): object => {
     const partition = { errorCode: 0, index: 0, leaderId, leaderEpoch: leaderId, replicaNodes: [1, 2], isrNodes: [] }
     if (api === 'metadata') return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
     isWaiting = true
@@ -51,7 +51,7 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
     if (isEnded) reserved.resolve({ errorCode: 0, jobs: [] })
     return reserved.promise
   }
-  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, answer) })
+  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, respond) })
   const cluster = new Cluster({ brokers: brokers.slice(0, 1), timeoutMs: 600_000 })
   t.teardown(() => cluster.close())
   const openTo = cluster.openTo.bind(cluster)

@@ -74,8 +74,11 @@ t.test('delayed and half messages go to the partition that they name', async t =
     t.equal(await partitionOf((await delayed.produceDelayed(message, '1h')).id), partition)
     t.equal(await partitionOf((await half.sendTransactional(message)).messageId), partition)
   }
-  const refusal = { code: 'INVALID_ARGUMENT', message: /partition: 4 is not allowed; allowed: 0 to 3 in topic numbers/ }
-  await t.rejects(delayed.produceDelayed({ topic, partition: 4, value: 'x' }, '1h'), refusal)
+  const rejection = {
+    code: 'INVALID_ARGUMENT',
+    message: /partition: 4 is not allowed; allowed: 0 to 3 in topic numbers/
+  }
+  await t.rejects(delayed.produceDelayed({ topic, partition: 4, value: 'x' }, '1h'), rejection)
   await t.rejects(delayed.produceDelayed({ topic, partition: -1, value: 'x' }, '1h'), { code: 'INVALID_ARGUMENT' })
   await client.admin().addPartitions(topic, 5)
   t.equal(await partitionOf((await delayed.produceDelayed({ topic, partition: 4, value: 'x' }, '1h')).id), 4)

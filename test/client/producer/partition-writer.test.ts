@@ -2,11 +2,11 @@
 import t, { type Test } from 'tap'
 import { ProducerState } from '../../../src/actors/partition/producer-state.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { type ProducerOptions, RingMQ } from '../../../src/index.ts'
 import { baseSequenceOf, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../../src/record/record-batch.ts'
 import { testSeeds } from '../../seeds.ts'
-import { leaderAnswer, serveApis, valuesOf } from '../kit.ts'
+import { leaderResponse, serveApis, valuesOf } from '../kit.ts'
 
 t.setTimeout(300_000)
 
@@ -66,17 +66,17 @@ async function open (
   const partition = new Partition()
   let producers = 0
   const address = await serveApis(t, (api, request) => {
-    const known = leaderAnswer(api, address, () => ++producers)
+    const known = leaderResponse(api, address, () => ++producers)
     if (known !== undefined) return known
     const failure = fault(partition.batches++)
     if (failure === 'lost') return 'end'
-    const answer = (result: object): object => ({
+    const respond = (result: object): object => ({
       topics: [{ name: 'orders', partitions: [{ index: 0, errorMessage: null, ...result }] }]
     })
     const deposed = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 }
-    if (failure === 'refused') return answer(deposed)
+    if (failure === 'refused') return respond(deposed)
     const result = partition.append(request.topics[0].partitions[0].records)
-    return failure === 'unanswered' ? 'end' : answer(failure === 'deposed' ? deposed : result)
+    return failure === 'unanswered' ? 'end' : respond(failure === 'deposed' ? deposed : result)
   })
   const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
   t.teardown(async () => await client.close())
@@ -90,15 +90,15 @@ const names = (count: number): string[] => Array.from({ length: count }, (_, i) 
 
 t.test('whatever fails, each message is stored once and in order, and bad ones are not', async t => {
   for (const seed of testSeeds(8)) {
-    const chance = seededChance(seed)
+    const random = seededRandom(seed)
     const faults: Fault[] = ['lost', 'refused', 'unanswered', 'deposed']
     const { partition, send } = await open(
       t,
-      () => chance.next() < 0.2 ? faults[Math.floor(chance.next() * faults.length)] : undefined,
+      () => random.next() < 0.2 ? faults[Math.floor(random.next() * faults.length)] : undefined,
       small
     )
     const badShare = seed % 2 === 0 ? 0.05 : 0
-    const values = names(100).map(name => chance.next() < badShare ? `bad ${name}` : name)
+    const values = names(100).map(name => random.next() < badShare ? `bad ${name}` : name)
     const results = await Promise.allSettled(values.map(send))
     const isStored = (_value: string, i: number): boolean => results[i]!.status === 'fulfilled'
     const isUnknown = (_value: string, i: number): boolean =>
@@ -193,7 +193,7 @@ t.test('an answer that does not say what became of the batch leaves it open', as
     [],
     [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, baseOffset: -1 }] }]
   ]) {
-    const address = await serveApis(t, api => leaderAnswer(api, address, () => 1) ?? { topics })
+    const address = await serveApis(t, api => leaderResponse(api, address, () => 1) ?? { topics })
     const client = new RingMQ({ brokers: `${address.host}:${address.port}` })
     await t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), {
       code: 'OUTCOME_UNKNOWN',

@@ -14,7 +14,7 @@ interface Subject {
   /** How often the call has taken effect; by default the messages with its value. Null: it has no effect. */
   readonly effects?: ((client: RingMQ, topic: string, value: string) => Promise<number>) | null
   /** The code of a call whose request got no response. */
-  readonly unanswered: 'OUTCOME_UNKNOWN' | 'TIMEOUT'
+  readonly outstanding: 'OUTCOME_UNKNOWN' | 'TIMEOUT'
   readonly takesSignal?: true
 }
 
@@ -41,57 +41,57 @@ async function valuesIn (client: RingMQ, topic: string): Promise<string[]> {
 }
 
 const subjects: Readonly<Record<string, Subject>> = {
-  send: { call: (client, topic, value) => client.producer().send({ topic, value }), unanswered: 'OUTCOME_UNKNOWN' },
+  send: { call: (client, topic, value) => client.producer().send({ topic, value }), outstanding: 'OUTCOME_UNKNOWN' },
   sendBatch: {
     call: (client, topic, value) => client.producer().sendBatch([{ topic, value }]),
-    unanswered: 'OUTCOME_UNKNOWN'
+    outstanding: 'OUTCOME_UNKNOWN'
   },
   sendWithDelay: {
     call: (client, topic, value) => client.producer().send({ topic, value, delay: 1 }),
-    unanswered: 'TIMEOUT'
+    outstanding: 'TIMEOUT'
   },
   transaction: {
     call: (client, topic, value, signal) =>
       client.producer({ transactionalId: topic }).transaction(tx => {
         tx.send({ topic, value })
       }, { signal }),
-    unanswered: 'TIMEOUT',
+    outstanding: 'TIMEOUT',
     takesSignal: true
   },
   ordered: {
     call: (client, topic, value) => client.orderedProducer().sendSingleOrderedMessage(topic, 'anna', null, value),
-    unanswered: 'OUTCOME_UNKNOWN'
+    outstanding: 'OUTCOME_UNKNOWN'
   },
   delayed: {
     call: (client, topic, value, signal) =>
       client.delayedProducer().produceDelayedAfter({ topic, value }, 1, { signal }),
-    unanswered: 'TIMEOUT',
+    outstanding: 'TIMEOUT',
     takesSignal: true
   },
   delayedQuery: {
     call: (client, topic, ownId, signal) => client.delayedProducer().query({ topic, ownId }, { signal }),
     effects: null,
-    unanswered: 'TIMEOUT',
+    outstanding: 'TIMEOUT',
     takesSignal: true
   },
   delayedList: {
     call: (client, topic, _, signal) => Array.fromAsync(client.delayedProducer().list({ topic, signal })),
     effects: null,
-    unanswered: 'TIMEOUT',
+    outstanding: 'TIMEOUT',
     takesSignal: true
   },
   half: {
     call: (client, topic, value, signal) => halfProducer(client, topic).sendTransactional({ topic, value }, { signal }),
-    unanswered: 'TIMEOUT',
+    outstanding: 'TIMEOUT',
     takesSignal: true
   },
-  adminRead: { call: (client, topic) => client.admin().getTopicInfo(topic), effects: null, unanswered: 'TIMEOUT' },
-  adminGroups: { call: client => client.admin().listGroups(), effects: null, unanswered: 'TIMEOUT' },
+  adminRead: { call: (client, topic) => client.admin().getTopicInfo(topic), effects: null, outstanding: 'TIMEOUT' },
+  adminGroups: { call: client => client.admin().listGroups(), effects: null, outstanding: 'TIMEOUT' },
   adminChange: {
     call: (client, topic, value) => client.admin().createTopic({ name: `${topic}-${value}` }),
     effects: async (client, topic, value) =>
       (await client.admin().listTopics()).filter(({ name }) => name === `${topic}-${value}`).length,
-    unanswered: 'TIMEOUT'
+    outstanding: 'TIMEOUT'
   }
 }
 
@@ -187,7 +187,7 @@ t.test('close with a timeout before a silent broker: it resolves, and the calls 
   const calls = stage.call('x')
   const patient = stage.close()
   await Promise.all([stage.close(300), patient])
-  t.same(await calls, each(({ unanswered }) => unanswered === 'TIMEOUT' ? 'CLOSED' : unanswered))
+  t.same(await calls, each(({ outstanding }) => outstanding === 'TIMEOUT' ? 'CLOSED' : outstanding))
 })
 
 t.test('abort: calls with a signal end, although the broker is silent', async t => {
@@ -233,7 +233,7 @@ t.test('silent broker: calls fail at their timeout while others are made, and wo
   }, 100)
   const outcomes = await calls
   clearInterval(healthChecks)
-  t.same(outcomes, each(({ unanswered }) => unanswered))
+  t.same(outcomes, each(({ outstanding }) => outstanding))
   stage.proxy.recover({ keepLost: true })
   await stage.untilAllWork()
   t.same(await stage.effects('x'), stored(0))

@@ -14,7 +14,7 @@ import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
-import { leaderAnswer, serveApis } from '../kit.ts'
+import { leaderResponse, serveApis } from '../kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(600_000)
@@ -264,11 +264,11 @@ t.test('a commit without an answer, when another producer has taken over since',
   for (const isDone of [true, false]) {
     const { broker, producer } = await open(t)
     const other = connect(t, broker).producer({ transactionalId: 'shop-1' })
-    const { ask } = Connection.prototype
-    Connection.prototype.ask = async function (api, version, request) {
-      if (api.name !== 'endTxn') return await ask.call(this, api, version, request) as never
-      Connection.prototype.ask = ask
-      if (isDone) await this.ask(api, version, request)
+    const { request: original } = Connection.prototype
+    Connection.prototype.request = async function (api, version, request) {
+      if (api.name !== 'endTxn') return await original.call(this, api, version, request) as never
+      Connection.prototype.request = original
+      if (isDone) await this.request(api, version, request)
       await other.transaction(send('orders', 'b'))
       throw new ConnectionError(this.address, 'ENDED')
     }
@@ -300,23 +300,25 @@ t.test('offsets are sent again when the broker calls a topic unknown that exists
   offerVersion1(t)
   const { broker, producer } = await open(t)
   await createTopic(await openClient(t, broker), 'orders')
-  const { ask } = Connection.prototype
-  let refusals = 0
-  Connection.prototype.ask = async function (api, version, request) {
+  const { request: original } = Connection.prototype
+  let rejections = 0
+  Connection.prototype.request = async function (api, version, request) {
     // More often than a topic that is missing is asked about.
-    if (api.name !== 'txnOffsetCommit' || refusals === 15) return await ask.call(this, api, version, request) as never
-    refusals++
+    if (api.name !== 'txnOffsetCommit' || rejections === 15) {
+      return await original.call(this, api, version, request) as never
+    }
+    rejections++
     return {
       topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }]
     } as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = original
   })
   await producer.transaction(async tx =>
     await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
   )
-  t.equal(refusals, 15)
+  t.equal(rejections, 15)
 })
 
 t.test('what comes after the end is an error', async t => {
@@ -383,11 +385,11 @@ t.test('a cluster without transactions says what to do', async t => {
 
 t.test('a cluster whose feature level may still rise is waited for, but not without end', async t => {
   const open = async (
-    refusalsMax: number,
+    rejectionsMax: number,
     maxVersion: number,
     timeoutMs = 30_000
-  ): Promise<{ producer: Producer, asked: () => number }> => {
-    let asked = 0
+  ): Promise<{ producer: Producer, requested: () => number }> => {
+    let requested = 0
     const address = await serveApis(t, api => {
       switch (api) {
         case 'findCoordinator':
@@ -396,7 +398,7 @@ t.test('a cluster whose feature level may still rise is waited for, but not with
               key: 'shop',
               nodeId: 1,
               ...address,
-              errorCode: ++asked > refusalsMax ? 0 : ErrorCode.INVALID_REQUEST,
+              errorCode: ++requested > rejectionsMax ? 0 : ErrorCode.INVALID_REQUEST,
               errorMessage: null
             }]
           }
@@ -407,12 +409,12 @@ t.test('a cluster whose feature level may still rise is waited for, but not with
             supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion }]
           }
         default:
-          return leaderAnswer(api, address, () => 1)!
+          return leaderResponse(api, address, () => 1)!
       }
     })
     const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
     t.teardown(async () => await client.close())
-    return { producer: client.producer({ transactionalId: 'shop' }), asked: () => asked }
+    return { producer: client.producer({ transactionalId: 'shop' }), requested: () => requested }
   }
   t.equal(await (await open(3, 5)).producer.transaction(() => 'done'), 'done')
   await t.rejects((await open(Infinity, 5, 1000)).producer.transaction(() => {}), {
@@ -421,5 +423,5 @@ t.test('a cluster whose feature level may still rise is waited for, but not with
   })
   const earlier = await open(Infinity, 4)
   await t.rejects(earlier.producer.transaction(() => {}), { code: 'UNSUPPORTED_VERSION' })
-  t.equal(earlier.asked(), 1, 'a broker of an earlier version is not waited for')
+  t.equal(earlier.requested(), 1, 'a broker of an earlier version is not waited for')
 })

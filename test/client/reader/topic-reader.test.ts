@@ -37,15 +37,15 @@ t.test('a batch that cannot be read is passed over and named, where somebody lis
 t.test('when a leader is gone, its successor is read', async t => {
   const [gone, successor] = [4, 5]
   const [closed] = await closedAddresses(1)
-  let asked = 0
+  let requested = 0
   const address = await serve(t, socket => {
     socket.on('data', (request: Buffer) => {
       const writer = new Writer()
       const correlationId = request.readInt32BE(8)
       if (request.readInt16BE(4) === metadata.key) {
         // The second answer is lost: this broker ends the connection, and takes the next one.
-        if (++asked === 2) return socket.end()
-        const leaderId = asked < 4 ? gone : successor
+        if (++requested === 2) return socket.end()
+        const leaderId = requested < 4 ? gone : successor
         writeResponse(writer, metadata, 12, correlationId, {
           brokers: [{ nodeId: gone, ...closed! }, { nodeId: successor, ...address }],
           topics: [{
@@ -108,7 +108,7 @@ t.test('a leader that hangs holds up no partition of another one, and its succes
       }]
     }
   })
-  const cluster = new Cluster({ brokers: [address], timeoutMs: 30_000, answerMs: 500 })
+  const cluster = new Cluster({ brokers: [address], timeoutMs: 30_000, responseTimeoutMs: 500 })
   t.teardown(() => cluster.close())
   const values: string[] = []
   for await (const fetched of readBatches(cluster, 'demo', [

@@ -84,25 +84,25 @@ t.test('whoever starts last takes over, and each letter is tried again once', as
 t.test('a program that dies in between leaves the rest', async t => {
   const { broker, client } = await withDeadLetters(t, 1200)
   // The second commit never gets to the broker, and the process ends.
-  const { ask } = Connection.prototype
+  const { request } = Connection.prototype
   let commits = 0
   const { promise: dies, resolve: die } = Promise.withResolvers<void>()
   const { promise: dead, resolve: end } = Promise.withResolvers<void>()
-  Connection.prototype.ask = async function (api, ...rest) {
+  Connection.prototype.request = async function (api, ...rest) {
     if (api.key === endTxn.key && ++commits === 2) {
       die()
       await dead
       throw new ClosedError()
     }
-    return await ask.call(this, api, ...rest) as never
+    return await request.call(this, api, ...rest) as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = request
   })
   const first = client.deadLetters(ofOrders).redrive({ all: true })
   first.catch(() => {})
   await dies
-  Connection.prototype.ask = ask
+  Connection.prototype.request = request
   const left = await connect(t, broker).deadLetters(ofOrders).redrive({ all: true })
   t.equal(left, 700)
   t.same(sorted(await valuesIn(broker.address, 'orders.billing.retry')), numbers(1200))
@@ -112,19 +112,19 @@ t.test('a program that dies in between leaves the rest', async t => {
 
 t.test('letters can be deleted while they are read', async t => {
   const { client } = await withDeadLetters(t, 300, 1)
-  const { ask } = Connection.prototype
+  const { request } = Connection.prototype
   // Between the question for the offsets and the reading.
   let isDropped = false
-  Connection.prototype.ask = async function (api, ...rest) {
-    const answer = await ask.call(this, api, ...rest)
+  Connection.prototype.request = async function (api, ...rest) {
+    const response = await request.call(this, api, ...rest)
     if (api.key === listOffsets.key && !isDropped) {
       isDropped = true
       await client.deadLetters(ofOrders).drop({ all: true })
     }
-    return answer as never
+    return response as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = request
   })
   t.same(await deadLettersOf(client), [])
 })

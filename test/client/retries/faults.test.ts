@@ -24,13 +24,13 @@ type Ask = () => Promise<unknown>
 
 /** Lets the test decide about each request of this API until the test ends. */
 function intercept (t: Test, name: string, decide: (request: any, ask: Ask) => Promise<unknown>): void {
-  const { ask } = Connection.prototype
-  Connection.prototype.ask = async function (api, version, request) {
-    const real = async (): Promise<unknown> => await ask.call(this, api, version, request as never)
+  const { request: original } = Connection.prototype
+  Connection.prototype.request = async function (api, version, request) {
+    const real = async (): Promise<unknown> => await original.call(this, api, version, request as never)
     return await (api.name === name ? decide(request, real) : real()) as never
   }
   t.teardown(() => {
-    Connection.prototype.ask = ask
+    Connection.prototype.request = original
   })
 }
 
@@ -41,8 +41,8 @@ t.test('the answer to the commit is lost', async t => {
   await order(connect(t, broker), ['a', 'b'])
   let [lostCount, asksForOffsets] = [0, false]
   intercept(t, 'endTxn', async ({ transactionalId }, ask) => {
-    const answer = await ask()
-    if (transactionalId !== 'billing-1' || asksForOffsets) return answer
+    const response = await ask()
+    if (transactionalId !== 'billing-1' || asksForOffsets) return response
     lostCount++
     throw lost()
   })
@@ -100,10 +100,10 @@ t.test('another member joins before the offsets are sent', async t => {
   const first = run(t, clients[0]!, failed, fail)
   await sends
   intercept(t, 'joinGroup', async ({ memberId }, ask) => {
-    const answer = ask()
+    const response = ask()
     // With its id the member has a place, and the others are told to join again.
     if (memberId !== '') join()
-    return await answer
+    return await response
   })
   const second = run(t, clients[1]!, failed, fail)
   await until(async () => (await deadLettersOf(clients[1]!)).length === 2)
@@ -119,10 +119,10 @@ t.test('a cluster without transactions', async t => {
   await order(client, ['a', 'b'])
   intercept(t, 'apiVersions', async (_request, ask) => ({ ...await ask() as object, supportedFeatures: [] }))
   intercept(t, 'initProducerId', async ({ transactionalId }, ask) => {
-    const answer = await ask() as object
+    const response = await ask() as object
     return transactionalId?.startsWith('billing') === true
-      ? { ...answer, errorCode: ErrorCode.INVALID_REQUEST }
-      : answer
+      ? { ...response, errorCode: ErrorCode.INVALID_REQUEST }
+      : response
   })
   const told: string[] = []
   const { seen, stop } = run(t, client, { ...billing, onError: error => told.push(String(error)) }, ({ value }) => {

@@ -51,12 +51,12 @@ for (const version of [2, 1]) {
     await createTopic(await openClient(t, broker), 'orders', 3)
     const client = connect(t, [broker.address])
     await order(client, numbers(100))
-    let portions = 0
+    let batches = 0
     const seen = new Set<string>()
     const stop = new AbortController()
     await client.transactionalConsumer({ ...billing, maxMessages: 10 }).run(async (orders, tx) => {
       await invoice(orders, tx)
-      if (++portions % 3 === 0) throw new Error('no paper')
+      if (++batches % 3 === 0) throw new Error('no paper')
       for (const { value } of orders) seen.add(String(value))
       if (seen.size === 100) stop.abort()
     }, { signal: stop.signal })
@@ -71,11 +71,11 @@ t.test('a consumer that joins waits for the work under way, and nothing is done 
   const clients = [connect(t, [broker.address]), connect(t, [broker.address])]
   await order(clients[0]!, numbers(50))
   const working = Promise.withResolvers<void>()
-  const portions = [0, 0]
+  const batches = [0, 0]
   const run = async (i: number): Promise<void> =>
     await clients[i]!.transactionalConsumer({ ...billing, maxMessages: 5 }).run(async (orders, tx) => {
-      portions[i]!++
-      if (portions[0] === 2) working.resolve()
+      batches[i]!++
+      if (batches[0] === 2) working.resolve()
       await invoice(orders, tx)
     })
   const first = run(0)
@@ -85,7 +85,7 @@ t.test('a consumer that joins waits for the work under way, and nothing is done 
   await until(async () => {
     await order(clients[0]!, numbers(sent + 10).slice(sent))
     sent += 10
-    return portions[1]! > 0
+    return batches[1]! > 0
   }, 'both work')
   await clients[1]!.close()
   await second

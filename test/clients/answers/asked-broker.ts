@@ -10,9 +10,9 @@ import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { RawClient } from '../../broker/raw-client.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { flatten } from './flatten.ts'
-import { forever, type Question } from './question.ts'
+import { forever, type Probe } from './question.ts'
 
-const answerMsMax = 20_000
+const responseTimeoutMsMax = 20_000
 /** Records of the topic bear these times, a millisecond apart for each batch. */
 const recordsMs = 1_700_000_000_000
 
@@ -25,7 +25,7 @@ async function untilReady (ask: () => Promise<{ readonly errorCode: number }>): 
   throw new Error('a broker does not become ready')
 }
 
-export class AskedBroker {
+export class ProbedBroker {
   readonly #address: string
   readonly #topic: string
   readonly #kept = new Map<string, any>()
@@ -43,8 +43,8 @@ export class AskedBroker {
   }
 
   /** Connects, and makes the topic that the questions are about. */
-  static async open (address: string, topic: string): Promise<AskedBroker> {
-    const broker = new AskedBroker(address, topic, await RawClient.connect(address, answerMsMax))
+  static async open (address: string, topic: string): Promise<ProbedBroker> {
+    const broker = new ProbedBroker(address, topic, await RawClient.connect(address, responseTimeoutMsMax))
     await broker.#prepare()
     return broker
   }
@@ -80,7 +80,7 @@ export class AskedBroker {
   }
 
   /** Returns the answer's values by their paths. A connection that ends in place of an answer is one of them. */
-  async ask ({ api, request, keep }: Question, version: number): Promise<Map<string, string>> {
+  async ask ({ api, request, keep }: Probe, version: number): Promise<Map<string, string>> {
     const facts = {
       version,
       topic: this.#topic,
@@ -90,7 +90,7 @@ export class AskedBroker {
       kept: this.#kept
     }
     try {
-      let response = await this.#client.call(apis[api], version, request(facts), answerMsMax)
+      let response = await this.#client.call(apis[api], version, request(facts), responseTimeoutMsMax)
       // The last transaction has not ended everywhere: clients ask again, too.
       for (
         let tries = 0;
@@ -98,7 +98,7 @@ export class AskedBroker {
         tries++
       ) {
         await pause(50)
-        response = await this.#client.call(apis[api], version, request(facts), answerMsMax)
+        response = await this.#client.call(apis[api], version, request(facts), responseTimeoutMsMax)
       }
       keep?.(response, facts)
       return flatten(response, {
@@ -110,7 +110,7 @@ export class AskedBroker {
       })
     } catch (error) {
       this.#client.close()
-      this.#client = await RawClient.connect(this.#address, answerMsMax)
+      this.#client = await RawClient.connect(this.#address, responseTimeoutMsMax)
       return new Map([['', (error as Error).message]])
     }
   }

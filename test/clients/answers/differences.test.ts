@@ -5,7 +5,7 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { differencesOf, merged } from './differences.ts'
 import { flatten, type Run } from './flatten.ts'
 import { knownDifferences } from './known-differences.ts'
-import { questions } from './questions.ts'
+import { probes } from './questions.ts'
 
 const run: Run = {
   words: new Map([['a'.repeat(32), 't']]),
@@ -17,14 +17,14 @@ const run: Run = {
 const partition = (index: number, errorCode = 0): object => ({ index, errorCode, leaderEpoch: 1 })
 
 t.test('what differs from run to run is left out', t => {
-  const answer = {
+  const response = {
     throttleTimeMs: 7,
     errorMessage: 'sorry',
     at: run.nowMs + 5,
     topics: [{ name: 'answers-1-made-3', topicId: 'a'.repeat(32), partitions: [partition(0)] }]
   }
   t.same(
-    [...flatten(answer, run)],
+    [...flatten(response, run)],
     [
       ['errorMessage', '<text>'],
       ['at', '<now>'],
@@ -61,8 +61,8 @@ t.test('one line for what is the same in many versions, and for an element that 
 })
 
 t.test('each API that RingMQ shares with Kafka is asked', t => {
-  const asked = new Set(questions.map(({ api }) => api))
-  t.same(routedApis.filter(name => apis[name].key < 10_000 && !asked.has(name)), [])
+  const requested = new Set(probes.map(({ api }) => api))
+  t.same(routedApis.filter(name => apis[name].key < 10_000 && !requested.has(name)), [])
   t.end()
 })
 
@@ -71,7 +71,7 @@ t.test('each row of docs/reference/protocol.md is about a question that is asked
   t.ok(known.length > 10)
   for (const { api, title } of known) {
     t.ok(
-      questions.some(question => question.api === api && (title === '' || question.title === title)),
+      probes.some(probe => probe.api === api && (title === '' || probe.title === title)),
       `${api}, ${title}`
     )
   }

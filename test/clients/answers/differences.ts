@@ -41,9 +41,9 @@ function namesBut (names = '', others = ''): string {
 }
 
 /** Whether an element on the way to this value is in one list only. */
-function isOnlyInOne (path: string, ...answers: ReadonlyArray<ReadonlyMap<string, string>>): boolean {
+function isOnlyInOne (path: string, ...responses: ReadonlyArray<ReadonlyMap<string, string>>): boolean {
   return [...path.matchAll(/\[([^\]]+)\]/g)].some(({ index, 1: name }) =>
-    answers.some(answer => !(answer.get(`${path.slice(0, index)}[]`) ?? '').split(' ').includes(name!))
+    responses.some(response => !(response.get(`${path.slice(0, index)}[]`) ?? '').split(' ').includes(name!))
   )
 }
 

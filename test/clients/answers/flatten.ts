@@ -35,7 +35,7 @@ export interface Run {
  * Returns `topics[orders].partitions[0].errorCode` → `0` for each value, and `topics[]` → `orders payments` for each list. Throttle times are
  * left out, of texts for people only whether there is one.
  */
-export function flatten (answer: unknown, run: Run): Map<string, string> {
+export function flatten (response: unknown, run: Run): Map<string, string> {
   const values = new Map<string, string>()
   const add = (path: string, value: unknown): void => {
     if (Array.isArray(value)) {
@@ -51,7 +51,7 @@ export function flatten (answer: unknown, run: Run): Map<string, string> {
       for (const [field, inner] of entries) add(path === '' ? field : `${path}.${field}`, inner)
     } else values.set(path, wordOf(path.slice(path.lastIndexOf('.') + 1), value, run))
   }
-  add('', answer)
+  add('', response)
   return values
 }
 

@@ -1,7 +1,7 @@
 /** The differences from Kafka that are meant: the table in docs/reference/protocol.md. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Question } from './question.ts'
+import type { Probe } from './question.ts'
 
 export interface KnownDifference {
   readonly api: string
@@ -9,7 +9,7 @@ export interface KnownDifference {
   readonly title: string
   /** As `topics[].partitions[].errorCode`; `*` stands for anything. */
   readonly path: string
-  covers(question: Question, path: string): boolean
+  covers(probe: Probe, path: string): boolean
 }
 
 const page = join(import.meta.dirname, '../../../docs/reference/protocol.md')
@@ -24,8 +24,8 @@ export function knownDifferences (): KnownDifference[] {
       api: api!,
       title: title!,
       path: path!,
-      covers: (question, found) =>
-        question.api === api && (title === '' || question.title === title) &&
+      covers: (probe, found) =>
+        probe.api === api && (title === '' || probe.title === title) &&
         (pattern.test(found) || pattern.test(found.replace(/\[[^\]]*\]/g, '[]')))
     }
   })

@@ -15,7 +15,7 @@ export interface Facts {
   readonly kept: Map<string, any>
 }
 
-export interface Question {
+export interface Probe {
   readonly api: ApiName
   readonly title: string
   readonly request: (facts: Facts) => any
@@ -29,15 +29,15 @@ interface Options<Name extends ApiName> {
   readonly keep?: (response: ResponseToRead<Apis[Name]>, facts: Facts) => void
 }
 
-export type Asked<Name extends ApiName> = Readonly<
+export type Requested<Name extends ApiName> = Readonly<
   Record<
     string,
     ((facts: Facts) => RequestToWrite<Apis[Name]>) | [(facts: Facts) => RequestToWrite<Apis[Name]>, Options<Name>]
   >
 >
 
-export function of<Name extends ApiName> (api: Name, asked: Asked<Name>): Question[] {
-  return Object.entries(asked).map(([title, entry]) => {
+export function of<Name extends ApiName> (api: Name, requested: Requested<Name>): Probe[] {
+  return Object.entries(requested).map(([title, entry]) => {
     const [request, options]: [(facts: Facts) => unknown, Options<Name>] = typeof entry === 'function'
       ? [entry, {}]
       : entry

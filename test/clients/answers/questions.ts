@@ -5,8 +5,18 @@
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { type Asked, bytes, type Facts, forever, nowhere, of, type Question, timeoutMs, unknownId } from './question.ts'
-import { transactionQuestions } from './transaction-questions.ts'
+import {
+  type Requested,
+  bytes,
+  type Facts,
+  forever,
+  nowhere,
+  of,
+  type Probe,
+  timeoutMs,
+  unknownId
+} from './question.ts'
+import { transactionProbes } from './transaction-questions.ts'
 
 const group = ({ topic, version }: Facts): string => `${topic}-group-${version}`
 const member = (facts: Facts): string => facts.kept.get(group(facts)) ?? 'nobody'
@@ -20,7 +30,7 @@ const broken = (batch: Uint8Array): Uint8Array => {
   return batch
 }
 
-const topicQuestions: readonly Question[] = [
+const topicProbes: readonly Probe[] = [
   ...of('apiVersions', {
     'a plain one': () => ({ clientSoftwareName: 'answers', clientSoftwareVersion: '1' }),
     'without a name': [() => ({}), { versions: [3, Infinity] }],
@@ -185,7 +195,7 @@ const topicQuestions: readonly Question[] = [
   })
 ]
 
-const recordQuestions: readonly Question[] = [
+const recordProbes: readonly Probe[] = [
   ...of('produce', {
     'one batch': facts => ({
       acks: -1,
@@ -504,7 +514,7 @@ const joinAs = (facts: Facts, memberId: string): RequestToWrite<Apis['joinGroup'
   protocols: [{ name: 'range', metadata: subscription }]
 })
 
-const groupQuestions: readonly Question[] = [
+const groupProbes: readonly Probe[] = [
   ...of('findCoordinator', {
     'of a group': facts => ({ key: group(facts), coordinatorKeys: [group(facts)] }),
     'of an empty group': () => ({ key: '', coordinatorKeys: [''] }),
@@ -768,7 +778,7 @@ const groupQuestions: readonly Question[] = [
         groups: [{ groupId: groupOf(facts), memberId: null, topics: topicsOf(facts) }]
       }),
       { versions: title === 'all' ? [2, Infinity] : [0, Infinity] }
-    ]])) as Asked<'offsetFetch'>
+    ]])) as Requested<'offsetFetch'>
   ),
   ...of('describeGroups', {
     'a stable one': ({ topic }) => ({ groups: [`${topic}-group-5`] }),
@@ -825,7 +835,7 @@ const groupQuestions: readonly Question[] = [
   })
 ]
 
-const adminQuestions: readonly Question[] = [
+const adminProbes: readonly Probe[] = [
   ...of('describeConfigs', {
     'two settings of a topic': ({ topic }) => ({
       resources: [{ resourceType: 2, resourceName: topic, configurationKeys: ['retention.ms', 'cleanup.policy'] }],
@@ -993,10 +1003,10 @@ const adminQuestions: readonly Question[] = [
   })
 ]
 
-export const questions: readonly Question[] = [
-  ...topicQuestions,
-  ...recordQuestions,
-  ...groupQuestions,
-  ...transactionQuestions,
-  ...adminQuestions
+export const probes: readonly Probe[] = [
+  ...topicProbes,
+  ...recordProbes,
+  ...groupProbes,
+  ...transactionProbes,
+  ...adminProbes
 ]

@@ -14,17 +14,17 @@ import { parseArgs } from 'node:util'
 import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { startKafka } from '../../../bench/peers/kafka.ts'
 import { startOwnBroker } from '../own-broker.ts'
-import { AskedBroker } from './asked-broker.ts'
+import { ProbedBroker } from './asked-broker.ts'
 import { type Difference, differencesOf, merged } from './differences.ts'
 import { knownDifferences } from './known-differences.ts'
-import type { Question } from './question.ts'
-import { questions } from './questions.ts'
+import type { Probe } from './question.ts'
+import { probes } from './questions.ts'
 
 const { values } = parseArgs({
   options: { api: { type: 'string' }, kafka: { type: 'string' }, broker: { type: 'string' } }
 })
 const chosen = values.api?.split(',')
-const asked = questions.filter(({ api }) => chosen?.includes(api) ?? true)
+const requested = probes.filter(({ api }) => chosen?.includes(api) ?? true)
 const directory = await mkdtemp(join(tmpdir(), 'ringmq-answers-'))
 const stops: Array<() => unknown> = []
 
@@ -39,7 +39,7 @@ try {
 async function compare (): Promise<number> {
   const topic = `answers-${randomUUID().slice(0, 8)}`
   const [kafka, ringmq] = await Promise.all(
-    [kafkaAddress(), ownAddress()].map(async address => await AskedBroker.open(await address, topic))
+    [kafkaAddress(), ownAddress()].map(async address => await ProbedBroker.open(await address, topic))
   )
   stops.push(() => {
     kafka!.close()
@@ -47,23 +47,23 @@ async function compare (): Promise<number> {
   })
   const known = knownDifferences()
   const used = new Set<object>()
-  let answers = 0
+  let responses = 0
   let failures = 0
-  for (const question of asked) {
+  for (const probe of requested) {
     const found: Difference[] = []
-    for (let version = first(question, kafka!, ringmq!); version <= last(question, kafka!, ringmq!); version++) {
+    for (let version = first(probe, kafka!, ringmq!); version <= last(probe, kafka!, ringmq!); version++) {
       // Not both at once: what they are asked may take all of the machine.
-      const theirs = await kafka!.ask(question, version)
-      found.push(...differencesOf(theirs, await ringmq!.ask(question, version), version))
-      answers++
+      const theirs = await kafka!.ask(probe, version)
+      found.push(...differencesOf(theirs, await ringmq!.ask(probe, version), version))
+      responses++
     }
     for (const { path, versions, kafka, ringmq } of merged(found)) {
-      const reason = known.find(row => row.covers(question, path))
+      const reason = known.find(row => row.covers(probe, path))
       if (reason !== undefined) used.add(reason)
       else {
         failures++
         console.log(
-          `${question.api} ${versions}, ${question.title}: ${path}\n    Kafka   ${kafka}\n    RingMQ  ${ringmq}`
+          `${probe.api} ${versions}, ${probe.title}: ${path}\n    Kafka   ${kafka}\n    RingMQ  ${ringmq}`
         )
       }
     }
@@ -75,15 +75,15 @@ async function compare (): Promise<number> {
       `${row.api}, ${row.title}: ${row.path}: docs/reference/protocol.md names this difference, and there is none`
     )
   }
-  console.log(`${answers} answers compared, ${used.size} known differences, ${failures} others`)
+  console.log(`${responses} answers compared, ${used.size} known differences, ${failures} others`)
   return failures
 }
 
-function first ({ api, versions }: Question, ...brokers: readonly AskedBroker[]): number {
+function first ({ api, versions }: Probe, ...brokers: readonly ProbedBroker[]): number {
   return Math.max(versions[0], ...brokers.map(broker => broker.versions(api)?.[0] ?? Infinity))
 }
 
-function last ({ api, versions }: Question, ...brokers: readonly AskedBroker[]): number {
+function last ({ api, versions }: Probe, ...brokers: readonly ProbedBroker[]): number {
   return Math.min(versions[1], ...brokers.map(broker => broker.versions(api)?.[1] ?? -1))
 }
 

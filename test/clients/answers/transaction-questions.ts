@@ -2,7 +2,7 @@
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { type Facts, nowhere, of, type Question, timeoutMs } from './question.ts'
+import { type Facts, nowhere, of, type Probe, timeoutMs } from './question.ts'
 
 interface Identity {
   readonly producerId: number
@@ -93,7 +93,7 @@ const marker = (
   }
 }
 
-export const transactionQuestions: readonly Question[] = [
+export const transactionProbes: readonly Probe[] = [
   ...of('initProducerId', {
     'the first of a transactional id': [facts => ({ transactionalId: id(facts), transactionTimeoutMs: 60_000 }), {
       keep

@@ -38,8 +38,8 @@ t.test('requests arrive byte by byte, and together', async t => {
   const request = Buffer.from([0, 0, 0, 12, 0, 18, 0, 0, 0, 0, 0, 7, 0, 2, 109, 101])
   const socket = connect(proxy.port, '127.0.0.1').setNoDelay()
   for (const byte of request) await new Promise(resolve => socket.write(Buffer.from([byte]), resolve))
-  const [answer] = await once(socket, 'data') as [Buffer]
-  t.equal(answer.readInt32BE(4), 7)
+  const [response] = await once(socket, 'data') as [Buffer]
+  t.equal(response.readInt32BE(4), 7)
   socket.write(Buffer.concat([request, request]))
   await once(socket, 'data')
   socket.destroy()

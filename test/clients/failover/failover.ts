@@ -163,7 +163,7 @@ function oneBecomesThree (): Play {
         await cluster.isWhole()
         const places = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }))
         const first =
-          (await cluster.look([])).brokers.find(({ port }) => port === cluster.nodes[0]!.place.clientPort)!.nodeId
+          (await cluster.check([])).brokers.find(({ port }) => port === cluster.nodes[0]!.place.clientPort)!.nodeId
         await asAdmin(cluster, async admin => {
           const others = (await admin.status()).brokers.map(({ nodeId }) => nodeId).filter(id => id !== first)
           await admin.reassign(places.map(place => ({ ...place, replicas: [...others, first] })), true)

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { until } from '../../until.ts'
-import { Refusal } from '../asked-process.ts'
+import { Rejection } from '../asked-process.ts'
 import { type Ability, base64, Connection, type Job, type JobClient } from './connection.ts'
 
 export interface Scene {
@@ -29,18 +29,18 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
       assert.deepEqual(await other.ask('peek', id), job)
       for (const each of ['ready', 'delayed', 'buried']) {
         if (each === state) assert.deepEqual(await client.ask(`peek-${each}`), job)
-        else await refuses('NOT_FOUND', client.ask(`peek-${each}`))
+        else await rejects('NOT_FOUND', client.ask(`peek-${each}`))
       }
     }
     await is('delayed', { pri: '5', delay: '100' })
-    await refuses('TIMED_OUT', client.reserve())
+    await rejects('TIMED_OUT', client.reserve())
     await client.ask('kick-job', id)
     await is('ready', { kicks: '1' })
     assert.deepEqual(await client.ask('reserve'), job)
     await is('reserved', { reserves: '1' })
     await client.ask('touch', id)
     for (const command of ['touch', 'delete', 'reserve-job', 'kick-job']) {
-      await refuses('NOT_FOUND', other.ask(command, id))
+      await rejects('NOT_FOUND', other.ask(command, id))
     }
     await client.ask('release', id, 6, 100)
     await is('delayed', { pri: '6', releases: '1' })
@@ -53,10 +53,10 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     await is('ready', { kicks: '3', reserves: '2', timeouts: '0' })
     await client.ask('delete', id)
     for (const command of ['delete', 'peek', 'touch', 'kick-job', 'stats-job', 'reserve-job']) {
-      await refuses('NOT_FOUND', client.ask(command, id))
+      await rejects('NOT_FOUND', client.ask(command, id))
     }
-    await refuses('NOT_FOUND', client.ask('release', id, 0, 0))
-    await refuses('NOT_FOUND', client.ask('bury', id, 0))
+    await rejects('NOT_FOUND', client.ask('release', id, 0, 0))
+    await rejects('NOT_FOUND', client.ask('bury', id, 0))
   },
 
   async 'delays end' ({ connect }) {
@@ -91,21 +91,21 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
       'current-using': '1',
       'current-waiting': '0'
     })
-    await refuses('NOT_FOUND', client.stats('stats-tube', `${tube}-missing`))
+    await rejects('NOT_FOUND', client.stats('stats-tube', `${tube}-missing`))
     if (can('own tubes')) {
       assert.equal(await client.ask('list-tube-used'), tube)
       assert.equal(await client.ask('watch', `${tube}-more`), 2)
       assert.deepEqual((await client.ask('list-tubes-watched') as string[]).toSorted(), [tube, `${tube}-more`])
       assert.equal(await client.ask('ignore', tube), 1)
-      await refuses('NOT_IGNORED', client.ask('ignore', `${tube}-more`))
-      await refuses('TIMED_OUT', client.reserve())
+      await rejects('NOT_IGNORED', client.ask('ignore', `${tube}-more`))
+      await rejects('TIMED_OUT', client.reserve())
       await client.ask('watch', tube)
     }
     if (can('pause-tube')) {
-      await refuses('NOT_FOUND', client.ask('pause-tube', `${tube}-missing`, 1))
+      await rejects('NOT_FOUND', client.ask('pause-tube', `${tube}-missing`, 1))
       await client.ask('pause-tube', tube, 100)
       assert.partialDeepStrictEqual(await client.stats('stats-tube', tube), { pause: '100', 'cmd-pause-tube': '1' })
-      await refuses('TIMED_OUT', client.reserve())
+      await rejects('TIMED_OUT', client.reserve())
       await client.ask('pause-tube', tube, 1)
     }
     assert.equal((await client.reserve(60))[0], id)
@@ -124,8 +124,8 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
       assert.deepEqual(await client.reserve(), job)
       await client.ask('delete', job[0]!)
     }
-    await refuses('JOB_TOO_BIG', client.put('x'.repeat(bytesMax + 1)))
-    await refuses('TIMED_OUT', client.reserve())
+    await rejects('JOB_TOO_BIG', client.put('x'.repeat(bytesMax + 1)))
+    await rejects('TIMED_OUT', client.reserve())
   },
 
   async 'the time to run ends' ({ connect }) {
@@ -133,9 +133,9 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     const other = await connect()
     const id = await slow.put('slow', { ttr: 5 })
     await slow.reserve()
-    await refuses('DEADLINE_SOON', slow.ask('reserve'))
+    await rejects('DEADLINE_SOON', slow.ask('reserve'))
     assert.equal((await other.reserve(60))[0], id)
-    await refuses('NOT_FOUND', slow.ask('delete', id))
+    await rejects('NOT_FOUND', slow.ask('delete', id))
     await other.ask('delete', id)
 
     const late = await slow.put('late', { ttr: 1 })
@@ -219,10 +219,10 @@ export async function runJobCheck (
   }
 }
 
-async function refuses (word: string, call: Promise<unknown>): Promise<void> {
+async function rejects (word: string, call: Promise<unknown>): Promise<void> {
   const error = await call.then(
-    answer => new Error(`answered ${JSON.stringify(answer)}, not ${word}`),
+    response => new Error(`answered ${JSON.stringify(response)}, not ${word}`),
     (error: Error) => error
   )
-  if (!(error instanceof Refusal && error.message === word)) throw error
+  if (!(error instanceof Rejection && error.message === word)) throw error
 }

@@ -1,5 +1,5 @@
 /** One connection of a beanstalkd client, in a process of its own. A program for each client does what it is told line by line. */
-import { AskedProcess } from '../asked-process.ts'
+import { ClientProcess } from '../asked-process.ts'
 
 export interface JobClient {
   readonly name: string
@@ -17,7 +17,7 @@ export type Ability = 'pause-tube' | 'binary bodies' | 'empty bodies' | 'own tub
 export type Job = readonly [id: number, body: string]
 
 /** Commands have their arguments in the order of the protocol; a body is in Base64, and its size is left out. A refusal has its word in the protocol. */
-export class Connection extends AskedProcess {
+export class Connection extends ClientProcess {
   /** @param server  HOST:PORT */
   constructor ({ command }: JobClient, server: string) {
     super([...command, ...server.split(':')])

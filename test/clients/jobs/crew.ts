@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout } from 'node:timers/promises'
 import { until } from '../../until.ts'
-import { Refusal } from '../asked-process.ts'
+import { Rejection } from '../asked-process.ts'
 import { Connection, type Job, type JobClient } from './connection.ts'
 
 const producers = 2
@@ -83,7 +83,7 @@ export class Crew {
     for (;;) {
       const [id] = await connection.ask('reserve') as Job
       await connection.ask('delete', id).catch((error: unknown) => {
-        if (!(error instanceof Refusal && error.message === 'NOT_FOUND')) this.#unsure.add(id)
+        if (!(error instanceof Rejection && error.message === 'NOT_FOUND')) this.#unsure.add(id)
         throw error
       })
       this.#deleted.push(id)

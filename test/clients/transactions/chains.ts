@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { groupPartition } from '../../../src/base/domain/group-partition.ts'
 import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { Cluster } from '../../cluster/cluster.ts'
 import { ClusterClient, sleep } from '../../cluster/cluster-client.ts'
 import { openNetwork } from '../../cluster/network.ts'
@@ -64,7 +64,7 @@ async function copy (
   const feeding = new AbortController()
   const fed = feed(client, input, feeding.signal)
   const copiers = new Copiers(chain, links)
-  const chance = seededChance(firstSeed)
+  const random = seededRandom(firstSeed)
   const killLeader = async (topic: string, partition: number): Promise<void> => {
     let index: number | undefined
     await cluster.eventually(
@@ -73,21 +73,21 @@ async function copy (
       async () => (index = await cluster.leaderOf(topic, partition)) !== undefined
     )
     await cluster.kill(index!)
-    await sleep(chance.next() * downMsMax)
+    await sleep(random.next() * downMsMax)
     await cluster.start(index!)
   }
   const killCoordinator = async ({ name, partitions }: InternalTopic, key: string): Promise<void> =>
     await killLeader(name, groupPartition(key, partitions))
   const faults = [
     async () => await killCoordinator(transactionsTopic, links[0]!.id),
-    async () => copiers.kill(chance.next()),
+    async () => copiers.kill(random.next()),
     async () => await killCoordinator(groupsTopic, group),
     async () => await killLeader(output, 0)
   ]
   try {
     for (let round = 0; round < rounds; round++) {
       for (const fault of faults) {
-        await sleep(betweenMs[0] + chance.next() * (betweenMs[1] - betweenMs[0]))
+        await sleep(betweenMs[0] + random.next() * (betweenMs[1] - betweenMs[0]))
         await fault()
       }
     }

@@ -23,8 +23,8 @@ export class Copiers {
   }
 
   /** kill -9 of one of them. */
-  kill (chance: number): void {
-    this.#running[Math.floor(chance * this.#running.length)]?.kill('SIGKILL')
+  kill (random: number): void {
+    this.#running[Math.floor(random * this.#running.length)]?.kill('SIGKILL')
   }
 
   async stop (): Promise<void> {

@@ -6,13 +6,13 @@ export class Calls {
   /** Calls that failed and can be repeated. */
   failed = 0
   readonly #errors = new Map<string, number>()
-  #underWay = 0
+  #inFlight = 0
   #failure: unknown
 
   /** @throws what an earlier call failed with that must not fail */
   begin (call: () => Promise<void>): void {
     if (this.#failure !== undefined) throw this.#failure
-    this.#underWay++
+    this.#inFlight++
     call().catch((error: unknown) => {
       if (!(error instanceof RingMQError && error.canRetry)) {
         this.#failure ??= error
@@ -21,7 +21,7 @@ export class Calls {
       this.failed++
       this.#errors.set(error.code, (this.#errors.get(error.code) ?? 0) + 1)
     }).finally(() => {
-      this.#underWay--
+      this.#inFlight--
     })
   }
 
@@ -32,7 +32,7 @@ export class Calls {
 
   /** Resolves when all are answered. @throws as {@link begin} */
   async end (): Promise<void> {
-    await until(() => this.#underWay === 0 || this.#failure !== undefined, 'all calls are answered')
+    await until(() => this.#inFlight === 0 || this.#failure !== undefined, 'all calls are answered')
     if (this.#failure !== undefined) throw this.#failure
   }
 }

@@ -5,7 +5,7 @@ import { messagesIn, readBatches, type ReadPosition } from '../../../src/client/
 import type { Read } from './history.ts'
 
 const timeoutMs = 60_000
-const answerMs = 5000
+const responseTimeoutMs = 5000
 
 export class Reader implements AsyncDisposable {
   readonly reads: Read[] = []
@@ -16,7 +16,11 @@ export class Reader implements AsyncDisposable {
   #failure: Error | undefined
 
   private constructor (addresses: readonly string[], topic: string) {
-    this.#cluster = new Cluster({ brokers: addresses.map(address => parseAddress(address)!), timeoutMs, answerMs })
+    this.#cluster = new Cluster({
+      brokers: addresses.map(address => parseAddress(address)!),
+      timeoutMs,
+      responseTimeoutMs
+    })
     this.#topic = topic
   }
 

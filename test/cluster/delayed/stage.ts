@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Chance, seededChance } from '../../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../../src/base/prng.ts'
 import { freePort } from '../../ports.ts'
 import { Cluster } from '../cluster.ts'
 import { ClusterClient } from '../cluster-client.ts'
@@ -15,13 +15,13 @@ export interface StageOptions extends Pick<RoundOptions, 'network' | 'seed' | 'r
   readonly smallDisks: boolean
 }
 
-const usualPartitions = 6
+const defaultPartitions = 6
 const smallDiskBytes = 192 << 20
 const healthyMsMax = 60_000
 
 export class Stage implements AsyncDisposable {
   readonly cluster: Cluster
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly options: StageOptions
   readonly disks: readonly SmallDisk[]
   /** Of each broker, for clients of beanstalkd. */
@@ -42,7 +42,7 @@ export class Stage implements AsyncDisposable {
     this.disks = disks
     this.jobsPorts = jobsPorts
     this.options = options
-    this.chance = seededChance(options.seed)
+    this.random = seededRandom(options.seed)
   }
 
   /** @throws Skipped  where small disks are not permitted */
@@ -78,13 +78,13 @@ export class Stage implements AsyncDisposable {
   }
 
   below (end: number): number {
-    return Math.floor(this.chance.next() * end)
+    return Math.floor(this.random.next() * end)
   }
   between (least: number, most: number): number {
     return least + this.below(most - least + 1)
   }
 
-  async createTopic (name: string, partitions = usualPartitions): Promise<Topic> {
+  async createTopic (name: string, partitions = defaultPartitions): Promise<Topic> {
     const { addresses, nodes } = this.cluster
     const client = new ClusterClient({ addresses, answerMs: 10_000 })
     await client.createTopic(name, partitions, Math.min(3, nodes.length))

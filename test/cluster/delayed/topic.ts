@@ -6,7 +6,7 @@ import type { DelayedHistory, Message, Read } from './history.ts'
 import { Reader } from './reader.ts'
 
 /** At a time. */
-const askedMax = 10_000
+const requestedMax = 10_000
 
 export class Topic implements AsyncDisposable {
   readonly name: string
@@ -71,9 +71,9 @@ export class Topic implements AsyncDisposable {
   }
 
   async #ask (history: DelayedHistory, messages: readonly Message[]): Promise<void> {
-    for (let at = 0; at < messages.length; at += askedMax) {
+    for (let at = 0; at < messages.length; at += requestedMax) {
       await Promise.all(
-        messages.slice(at, at + askedMax).map(async message => {
+        messages.slice(at, at + requestedMax).map(async message => {
           const { state, deliveredOffset } = await this.delayed.query(message.id!)
           history.told(message, state, deliveredOffset)
         })

@@ -1,6 +1,6 @@
 /** Clients of the job queue, with beanstalkd's protocol. Each connects to any broker, and to any again when its connection ends. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { endOfAnswer } from '../../../bench/delayed/beanstalkd.ts'
+import { endOfResponse } from '../../../bench/delayed/beanstalkd.ts'
 import { Pipeline } from '../../../bench/delayed/pipeline.ts'
 import type { Stage } from '../delayed/stage.ts'
 import type { JobHistory } from './history.ts'
@@ -51,7 +51,7 @@ export class JobClients {
         `put ${this.#stage.below(3)} ${this.#stage.below(10) === 0 ? 1 : 0} ${ttrSeconds} ${body.length}\r\n${body}`
       )
       if (word === 'INSERTED') history.told(number, Number(id))
-      else this.#refused('put', word!)
+      else this.#rejected('put', word!)
       return true
     })
   }
@@ -63,7 +63,7 @@ export class JobClients {
       const hold = { untilMs: performance.now() + 1000 * ttrSeconds, isAlive }
       const [word, id, , mark] = await ask(`reserve-with-timeout ${waitSeconds}`)
       if (word === 'TIMED_OUT') return true
-      if (word !== 'RESERVED') return this.#refused('reserve', word!)
+      if (word !== 'RESERVED') return this.#rejected('reserve', word!)
       const number = Number(mark)
       history.reserved(number, Number(id), hold)
       await pause(this.#stage.below(workMsMax))
@@ -74,7 +74,7 @@ export class JobClients {
           history.ended(number, outcome === 'DELETED', hold, isFirst)
           return true
         }
-        this.#refused('delete', outcome!)
+        this.#rejected('delete', outcome!)
       }
     })
   }
@@ -84,7 +84,7 @@ export class JobClients {
     let count = NaN
     await this.#connected(async ask => {
       const words = await ask('stats')
-      if (words[0] !== 'OK') return this.#refused('stats', words[0]!)
+      if (words[0] !== 'OK') return this.#rejected('stats', words[0]!)
       count = states.reduce((sum, state) => sum + Number(words[words.indexOf(`current-jobs-${state}:`) + 1]), 0)
       return false
     })
@@ -97,7 +97,7 @@ export class JobClients {
     for (let goesOn = true; goesOn && !this.#isStopped;) {
       const index = this.#stage.below(nodes.length)
       const { process, place } = nodes[index]!
-      const connection = await Pipeline.connect(jobsPorts[index]!, endOfAnswer, place.host).catch(() => undefined)
+      const connection = await Pipeline.connect(jobsPorts[index]!, endOfResponse, place.host).catch(() => undefined)
       if (connection === undefined) {
         await pause(this.#stage.below(reconnectMsMax))
         continue
@@ -120,9 +120,9 @@ export class JobClients {
   }
 
   /** @returns true: it is to be tried again */
-  #refused (command: string, answer: string): true {
-    if (answer === 'INTERNAL_ERROR') this.#met(`${command}: ${answer}`)
-    else this.#history.wrong('unexpected answers', `${command}: ${answer}`)
+  #rejected (command: string, response: string): true {
+    if (response === 'INTERNAL_ERROR') this.#met(`${command}: ${response}`)
+    else this.#history.wrong('unexpected answers', `${command}: ${response}`)
     return true
   }
 

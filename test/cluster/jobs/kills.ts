@@ -9,7 +9,7 @@ const jobsPerWorker = 200
 const workersMin = 20
 const workersPerProducer = 10
 /** With fewer jobs, brokers die more often. */
-const usualJobs = 2000
+const defaultJobs = 2000
 
 export async function killAmongWorkers (stage: Stage): Promise<string> {
   const { messages: count } = stage.options
@@ -19,7 +19,7 @@ export async function killAmongWorkers (stage: Stage): Promise<string> {
   await using killer = new Killer(
     stage,
     async () => stage.below(stage.cluster.nodes.length),
-    Math.min(1, count / usualJobs)
+    Math.min(1, count / defaultJobs)
   )
   const began = performance.now()
   const working = Promise.all(Array.from({ length: workers }, async () => await clients.work()))

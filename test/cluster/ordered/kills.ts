@@ -10,17 +10,17 @@ const perSecond = 2000
 /** Leaders die more often than while messages are due: nothing has to be waited for. */
 const killsPace = 0.2
 /** Of a group. */
-const underWayMax = 20
+const inFlightMax = 20
 
 export async function killLeadersOfGroups (stage: Stage): Promise<string> {
   const each = Math.ceil(stage.options.messages / groups.length)
-  const pauseMs = 1000 * underWayMax * groups.length / perSecond
+  const pauseMs = 1000 * inFlightMax * groups.length / perSecond
   await using topic = await stage.createTopic('ordered')
   await using client = new RingMQ({ brokers: stage.cluster.addresses, timeoutMs: 120_000 })
   const producer = client.orderedProducer()
   const write = async (messageGroup: string): Promise<void> => {
     for (let sent = 0; sent < each;) {
-      const values = Array.from({ length: Math.min(underWayMax, each - sent) }, () => String(sent++))
+      const values = Array.from({ length: Math.min(inFlightMax, each - sent) }, () => String(sent++))
       const [first, ...others] = values
       await Promise.all([
         producer.sendSingleOrderedMessage(topic.name, messageGroup, messageGroup, first!),

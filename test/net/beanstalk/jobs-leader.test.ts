@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../src/base/domain/ids.ts'
 import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { silentLogger } from '../../../src/base/logging/logger.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { JobsLeader } from '../../../src/net/beanstalk/jobs-leader.ts'
 import { JobsServer } from '../../../src/net/beanstalk/jobs-server.ts'
 import { Listener } from '../../../src/net/listener.ts'
@@ -34,13 +34,13 @@ const jobsImage = (leader: number = ownNode): TopicImage => ({
   partitions: [partitionImage({ actor: leader === ownNode ? partitionId : 0, leader })]
 })
 
-/** Answers as a leader does, unless `refuses` says that it is none. */
-function leading (refuses: (message: AnyMessage) => boolean = () => false): React {
+/** Answers as a leader does, unless `rejects` says that it is none. */
+function leading (rejects: (message: AnyMessage) => boolean = () => false): React {
   const leader = new MemoryLeader(() => performance.now())
   return (message, out) => {
     const { replyTo, correlation } = message
     if (replyTo === undefined) leader.tell(message as never)
-    else if (refuses(message)) {
+    else if (rejects(message)) {
       out.tell(
         replyTo,
         { kind: 'job-done', correlation, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, isDone: false } as Message
@@ -67,7 +67,7 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
       total: (metric, index) => kit.metrics.at(metric, index)
     },
     {
-      port: new JobsLeader(kit.kafka.gateway, seededChance(1), silentLogger),
+      port: new JobsLeader(kit.kafka.gateway, seededRandom(1), silentLogger),
       metrics: kit.metrics,
       logger: silentLogger
     }
@@ -92,12 +92,12 @@ t.test('commands reach the leader, and answers come back', async t => {
 })
 
 t.test('what a leader refuses that leads no more is asked again, with the same token', async t => {
-  const asked: AnyMessage[] = []
-  const refuses = (message: AnyMessage): boolean => {
-    asked.push({ ...message })
-    return asked.filter(({ kind }) => kind === message.kind).length < 3
+  const requested: AnyMessage[] = []
+  const rejects = (message: AnyMessage): boolean => {
+    requested.push({ ...message })
+    return requested.filter(({ kind }) => kind === message.kind).length < 3
   }
-  const port = await open(t, { react: leading(refuses), topics: [jobsImage()] })
+  const port = await open(t, { react: leading(rejects), topics: [jobsImage()] })
   const transcript = await play(
     port,
     `
@@ -106,16 +106,16 @@ t.test('what a leader refuses that leads no more is asked again, with the same t
     a delete 1`
   )
   t.match(transcript, /INSERTED 1\\r\\n"\n.*\n.*RESERVED 1 5\\r\\nhello\\r\\n"\n.*\n.*DELETED/)
-  const claims = asked.filter(({ kind }) => kind === 'claim-jobs')
+  const claims = requested.filter(({ kind }) => kind === 'claim-jobs')
   t.equal(claims.length, 3)
   t.equal(new Set(claims.map(({ token }) => token)).size, 1)
   t.ok(claims.at(-1)!.waitMs < claims[0]!.waitMs, 'and what is left of its time')
 })
 
 t.test('the jobs of a worker that leaves are given back, though the leader changes at this moment', async t => {
-  let asked = 0
+  let requested = 0
   const port = await open(t, {
-    react: leading(({ kind }) => kind === 'abandon-jobs' && ++asked < 3),
+    react: leading(({ kind }) => kind === 'abandon-jobs' && ++requested < 3),
     topics: [jobsImage()]
   })
   t.match(
@@ -147,11 +147,11 @@ t.test('the first command makes the topic; later ones wait for its leader', asyn
 
 t.test('jobs that another broker leads are asked for through the links', async t => {
   const leads = leading()
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const links: React = (message, out) => {
-    const { question, message: notice, replyTo, correlation, ...rest } = message
-    asked.push({ ...rest, asked: (question ?? notice).kind })
-    leads(question === undefined ? notice : { ...question, replyTo, correlation }, out)
+    const { body, message: notice, replyTo, correlation, ...rest } = message
+    requested.push({ ...rest, requested: (body ?? notice).kind })
+    leads(body === undefined ? notice : { ...body, replyTo, correlation }, out)
   }
   const port = await open(t, {
     react: links,
@@ -164,24 +164,24 @@ t.test('jobs that another broker leads are asked for through the links', async t
   )
   const to = { to: 102, group: `${'f'.repeat(32)}-0` }
   t.match(
-    asked.filter(({ kind }) => kind === 'ask-partition'),
-    ['put-jobs', 'claim-jobs', 'finish-job'].map(kind => ({ ...to, asked: kind }))
+    requested.filter(({ kind }) => kind === 'ask-partition'),
+    ['put-jobs', 'claim-jobs', 'finish-job'].map(kind => ({ ...to, requested: kind }))
   )
-  t.match(asked.find(({ kind }) => kind === 'tell-partition'), { ...to, asked: 'use-tubes' })
+  t.match(requested.find(({ kind }) => kind === 'tell-partition'), { ...to, requested: 'use-tubes' })
 })
 
 t.test('requests leave a silent leader when another one leads', async t => {
   const leads = leading()
-  const unanswered: string[] = []
-  const links: React = ({ to, question, message: notice, replyTo, correlation }, out) => {
-    if (to !== 102) leads(question === undefined ? notice : { ...question, replyTo, correlation }, out)
-    else if (question !== undefined) unanswered.push(question.kind)
+  const outstanding: string[] = []
+  const links: React = ({ to, body, message: notice, replyTo, correlation }, out) => {
+    if (to !== 102) leads(body === undefined ? notice : { ...body, replyTo, correlation }, out)
+    else if (body !== undefined) outstanding.push(body.kind)
   }
   const cluster = clusterImage([ownNode, 2, 3].map(node => brokerImage(node as NodeId)))
   const kit = await NetworkKit.open(t, { react: links, links: partitionId, topics: [jobsImage(2)], cluster })
   const port = await listen(t, kit)
   const [worker, producer] = [play(port, 'a reserve'), play(port, 'a put 0 0 60 4~lost')]
-  await until(() => unanswered.length === 2)
+  await until(() => outstanding.length === 2)
   kit.kafka.gateway.metadata.replace(
     [{ ...jobsImage(), partitions: [partitionImage({ leader: 3, term: 2 })] }],
     cluster

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import net from 'node:net'
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { until } from '../../until.ts'
 import { startServer, type TestServer } from './kit.ts'
 import { play } from './play.ts'
@@ -15,7 +15,7 @@ async function start (t: Test, options: Parameters<typeof startServer>[0] = {}):
 }
 
 /** Returns all that comes until the server ends the connection. */
-async function answersTo (port: number, pieces: Iterable<Uint8Array | string>): Promise<string> {
+async function responsesTo (port: number, pieces: Iterable<Uint8Array | string>): Promise<string> {
   const socket = net.connect({ port, host: '127.0.0.1', allowHalfOpen: true, noDelay: true })
   let text = ''
   socket.on('data', bytes => {
@@ -44,19 +44,19 @@ t.test('a stream of commands means the same however it is cut', async t => {
     )
   }
   const stream = Buffer.from(commands.join('\r\n') + '\r\n')
-  const whole = await answersTo((await start(t)).port, [stream])
+  const whole = await responsesTo((await start(t)).port, [stream])
   t.ok(
     whole.includes('RESERVED') && whole.includes('JOB_TOO_BIG') && whole.includes('EXPECTED_CRLF') &&
       whole.includes('RELEASED')
   )
   for (const isFar of [false, true]) {
-    const chance = seededChance(isFar ? 3 : 4)
+    const random = seededRandom(isFar ? 3 : 4)
     const pieces: Uint8Array[] = []
     for (let at = 0; at < stream.length;) {
-      const size = 1 + Math.floor(chance.next() * (chance.next() < 0.5 ? 30 : 30_000))
+      const size = 1 + Math.floor(random.next() * (random.next() < 0.5 ? 30 : 30_000))
       pieces.push(stream.subarray(at, at += size))
     }
-    t.equal(await answersTo((await start(t, { isFar })).port, pieces), whole)
+    t.equal(await responsesTo((await start(t, { isFar })).port, pieces), whole)
   }
 })
 
@@ -121,10 +121,10 @@ t.test('a server that stops takes no jobs, and its clients can finish theirs', a
 t.test('memory for bodies is shared: who finds none waits', async t => {
   const { port, server } = await start(t, { isFar: true, memoryBytes: 256 * 1024 })
   const put = (bytes: number): string => `put 0 0 60 ${bytes}\r\n${'x'.repeat(bytes)}\r\n`
-  const answers = await Promise.all(
-    Array.from({ length: 20 }, async (_, i) => await answersTo(port, [put(2500 * i), put(10), put(3000)]))
+  const responses = await Promise.all(
+    Array.from({ length: 20 }, async (_, i) => await responsesTo(port, [put(2500 * i), put(10), put(3000)]))
   )
-  for (const answer of answers) t.match(answer, /^(INSERTED \d+\r\n){3}$/)
+  for (const response of responses) t.match(response, /^(INSERTED \d+\r\n){3}$/)
   t.equal(server.pool.lentBytes, 0)
 })
 
@@ -170,12 +170,12 @@ t.test('the body of a job must go on', async t => {
 
 t.test('a client watches a thousand tubes at most', async t => {
   const { port } = await start(t)
-  const answers = await answersTo(port, [
+  const responses = await responsesTo(port, [
     Array.from({ length: 1005 }, (_, i) => `watch fax${i}\r\n`).join('') +
     'watch fax7\r\nignore fax7\r\nwatch gas\r\nwatch hay\r\n'
   ])
   t.match(
-    answers,
+    responses,
     /WATCHING 1000\r\n(OUT_OF_MEMORY\r\n){6}WATCHING 1000\r\nWATCHING 999\r\nWATCHING 1000\r\nOUT_OF_MEMORY\r\n$/
   )
 })
@@ -203,8 +203,8 @@ t.test('an HTTP request closes the connection before its body runs', async t => 
     socket.write(`${head}\r\n${body}`)
     await new Promise(resolve => socket.on('close', resolve))
   }
-  const answers = await answersTo(port, ['POST\r\nhelp\r\npeek-ready\r\n'])
-  t.equal(answers, 'UNKNOWN_COMMAND\r\nUNKNOWN_COMMAND\r\nNOT_FOUND\r\n')
+  const responses = await responsesTo(port, ['POST\r\nhelp\r\npeek-ready\r\n'])
+  t.equal(responses, 'UNKNOWN_COMMAND\r\nUNKNOWN_COMMAND\r\nNOT_FOUND\r\n')
 })
 
 t.test('clients that only announce a job hold up no other', async t => {
@@ -215,10 +215,10 @@ t.test('clients that only announce a job hold up no other', async t => {
     await once(socket, 'data')
   }))
   t.equal(server.pool.lentBytes, 0)
-  t.equal(await answersTo(port, [`put 0 0 60 65000\r\n${'y'.repeat(65000)}\r\n`]), 'INSERTED 1\r\n')
+  t.equal(await responsesTo(port, [`put 0 0 60 65000\r\n${'y'.repeat(65000)}\r\n`]), 'INSERTED 1\r\n')
   sockets[0]!.write(`${'z'.repeat(64996)}\r\n`)
   await once(sockets[0]!, 'data')
-  t.equal(await answersTo(port, ['peek 2\r\n']), `FOUND 2 65000\r\nxxxx${'z'.repeat(64996)}\r\n`)
+  t.equal(await responsesTo(port, ['peek 2\r\n']), `FOUND 2 65000\r\nxxxx${'z'.repeat(64996)}\r\n`)
   for (const socket of sockets) socket.destroy()
 })
 
@@ -226,9 +226,9 @@ t.test('a worker that leaves is lost, but a stop and an unanswered reserve cost 
   const { port, server, leader } = await start(t)
   const postponed: unknown[] = []
   const ask = leader.ask.bind(leader)
-  leader.ask = (question, answer) => {
-    if (question.kind === 'abandon-jobs') postponed.push(question.postpone)
-    ask(question, answer)
+  leader.ask = (request, respond) => {
+    if (request.kind === 'abandon-jobs') postponed.push(request.postpone)
+    ask(request, respond)
   }
   const work = async (commands: string): Promise<net.Socket> => {
     const socket = net.connect(port, '127.0.0.1').on('error', () => {})
@@ -236,7 +236,7 @@ t.test('a worker that leaves is lost, but a stop and an unanswered reserve cost 
     await once(socket, 'data')
     return socket
   }
-  await answersTo(port, ['put 0 0 60 1\r\nx\r\n'])
+  await responsesTo(port, ['put 0 0 60 1\r\nx\r\n'])
   ;(await work('reserve\r\nreserve\r\n')).resetAndDestroy()
   await until(() => postponed.length === 2)
   t.same(postponed.splice(0), [true, false], 'the reserve that waits, and the job that it has')

@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import net from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { foreignJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
 import type { ActorId } from '../../../src/base/domain/ids.ts'
 import { createMetrics, MetricRow } from '../../../src/base/metrics/metrics.ts'
 import { openLog } from '../../../src/base/logging/logger.ts'
@@ -12,7 +12,7 @@ import { JobsServer, type JobsServerOptions } from '../../../src/net/beanstalk/j
 import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
 import type { Flushable } from '../../../src/net/gateway/gateway.ts'
 import { Listener } from '../../../src/net/listener.ts'
-import { isForeign } from '../../../src/net/peers/partition-frames.ts'
+import { isValidRemoteMessage } from '../../../src/net/peers/partition-frames.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
 import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
@@ -68,7 +68,7 @@ export interface TestServer extends AsyncDisposable {
 /** What a message is on another broker, which takes only whole ones. */
 function sent<M extends object> (message: M): M {
   const { correlation, ...body } = decode<Message & { readonly correlation?: number }>(encode(message))
-  if (!isForeign(body, foreignJobKinds)) throw new Error(`a broker does not take ${JSON.stringify(body)}`)
+  if (!isValidRemoteMessage(body, remoteJobKinds)) throw new Error(`a broker does not take ${JSON.stringify(body)}`)
   return body as object as M
 }
 
@@ -86,9 +86,9 @@ export async function startServer (
       return time.now
     },
     self: 7 as ActorId,
-    ask: (asker, part, question) => {
+    ask: (requester, part, request) => {
       const ask = (carried: <M extends object>(message: M) => M): void =>
-        leader.ask(carried(question), reply => asker.answered(part, { ...carried(reply), correlation: 1 } as Reply))
+        leader.ask(carried(request), reply => requester.onReply(part, { ...carried(reply), correlation: 1 } as Reply))
       if (options.isFar === true) setImmediate(ask, sent)
       else ask(message => message)
     },

@@ -10,10 +10,10 @@ import type {
   TubeCounts
 } from '../../../src/actors/jobs/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { Question, Reply } from '../../../src/runtime/actor.ts'
+import type { RequestBody, Reply } from '../../../src/runtime/actor.ts'
 
-type Asked = Question<JobRequest>
-type Answer = Omit<Reply, 'correlation'> & Readonly<Record<string, unknown>>
+type Requested = RequestBody<JobRequest>
+type Response = Omit<Reply, 'correlation'> & Readonly<Record<string, unknown>>
 
 interface Job extends NewJob {
   priority: number
@@ -42,9 +42,9 @@ interface Tube {
   pausedUntilMs: number
 }
 interface Claim {
-  readonly question: Question<ClaimJobs>
+  readonly request: RequestBody<ClaimJobs>
   readonly endsMs: number
-  readonly answer: (reply: Answer) => void
+  readonly respond: (reply: Response) => void
 }
 
 const firstOf = (jobs: Job[], by: (job: Job) => number): Job | undefined =>
@@ -74,11 +74,11 @@ export class MemoryLeader {
     return this.#claims.length
   }
 
-  ask (question: Asked, answer: (reply: Answer) => void): void {
-    if (this.errorCode !== ErrorCode.NONE) answer({ kind: 'refused', errorCode: this.errorCode })
+  ask (request: Requested, respond: (reply: Response) => void): void {
+    if (this.errorCode !== ErrorCode.NONE) respond({ kind: 'refused', errorCode: this.errorCode })
     else {
       this.settle()
-      this.#handle(question, answer)
+      this.#handle(request, respond)
     }
     this.settle()
   }
@@ -97,74 +97,74 @@ export class MemoryLeader {
     this.settle()
   }
 
-  #handle (question: Asked, answer: (reply: Answer) => void): void {
-    switch (question.kind) {
+  #handle (request: Requested, respond: (reply: Response) => void): void {
+    switch (request.kind) {
       case 'put-jobs': {
-        const ids = question.jobs.map(job => this.#put(job))
-        answer({ kind: 'jobs-put', errorCode: 0, ids, known: [] })
+        const ids = request.jobs.map(job => this.#put(job))
+        respond({ kind: 'jobs-put', errorCode: 0, ids, known: [] })
         break
       }
       case 'claim-jobs':
-        this.#claims.push({ question, endsMs: this.#now() + question.waitMs, answer })
+        this.#claims.push({ request, endsMs: this.#now() + request.waitMs, respond })
         break
       case 'claim-job': {
-        const job = this.#jobs.get(question.id)
-        answer(claimed(job === undefined || job.state === 'reserved' ? [] : [this.#reserve(job, question.token)]))
+        const job = this.#jobs.get(request.id)
+        respond(claimed(job === undefined || job.state === 'reserved' ? [] : [this.#reserve(job, request.token)]))
         break
       }
       case 'finish-job':
-        answer({
+        respond({
           kind: 'job-done',
           errorCode: 0,
-          isDone: this.#finish(question.id, question.token, question.to, question.delayMs, question.priority),
+          isDone: this.#finish(request.id, request.token, request.to, request.delayMs, request.priority),
           isRepeated: false
         })
         break
       case 'extend-job': {
-        const job = this.#jobs.get(question.id)
-        const isDone = job?.state === 'reserved' && job.token === question.token
+        const job = this.#jobs.get(request.id)
+        const isDone = job?.state === 'reserved' && job.token === request.token
         if (isDone) job.endsMs = this.#now() + job.ttrMs
-        answer({ kind: 'job-done', errorCode: 0, isDone, isRepeated: false })
+        respond({ kind: 'job-done', errorCode: 0, isDone, isRepeated: false })
         break
       }
       case 'abandon-jobs':
-        this.#endClaims(question.tokens)
-        for (const job of this.#inState('reserved')) if (question.tokens.includes(job.token)) this.#makeReady(job)
-        answer({ kind: 'job-done', errorCode: 0, isDone: true, isRepeated: false })
+        this.#endClaims(request.tokens)
+        for (const job of this.#inState('reserved')) if (request.tokens.includes(job.token)) this.#makeReady(job)
+        respond({ kind: 'job-done', errorCode: 0, isDone: true, isRepeated: false })
         break
       case 'kick-jobs': {
-        const state = this.#inState('buried', question.tube).length > 0 ? 'buried' : 'delayed'
-        const jobs = this.#inState(state, question.tube).sort((a, b) =>
+        const state = this.#inState('buried', request.tube).length > 0 ? 'buried' : 'delayed'
+        const jobs = this.#inState(state, request.tube).sort((a, b) =>
           state === 'buried' ? a.buried - b.buried : a.endsMs - b.endsMs
-        ).slice(0, question.limit)
+        ).slice(0, request.limit)
         for (const job of jobs) this.#kick(job)
-        answer({ kind: 'jobs-kicked', errorCode: 0, count: jobs.length })
+        respond({ kind: 'jobs-kicked', errorCode: 0, count: jobs.length })
         break
       }
       case 'find-job': {
-        const { id, state, tube } = question
+        const { id, state, tube } = request
         const by = (job: Job): number => state === 'ready' ? job.priority : state === 'buried' ? job.buried : job.endsMs
         const job = id > 0 ? this.#jobs.get(id) : firstOf(this.#inState(state, tube), by)
-        answer({ kind: 'job-found', errorCode: 0, jobs: job === undefined ? [] : [this.#seen(job)] })
+        respond({ kind: 'job-found', errorCode: 0, jobs: job === undefined ? [] : [this.#seen(job)] })
         break
       }
       case 'pause-tube': {
-        const exists = this.#names().includes(question.tube)
+        const exists = this.#names().includes(request.tube)
         if (exists) {
-          const tube = this.#tube(question.tube)
+          const tube = this.#tube(request.tube)
           tube.pauses++
-          tube.pauseMs = question.pauseMs
-          tube.pausedUntilMs = this.#now() + question.pauseMs
+          tube.pauseMs = request.pauseMs
+          tube.pausedUntilMs = this.#now() + request.pauseMs
         }
-        answer({ kind: 'job-done', errorCode: 0, isDone: exists, isRepeated: false })
+        respond({ kind: 'job-done', errorCode: 0, isDone: exists, isRepeated: false })
         break
       }
       case 'list-tubes':
-        answer({
+        respond({
           kind: 'tubes-listed',
           errorCode: 0,
           omitted: 0,
-          tubes: this.#names().filter(name => question.tube === '' || name === question.tube).map(name =>
+          tubes: this.#names().filter(name => request.tube === '' || name === request.tube).map(name =>
             this.#counts(name)
           )
         })
@@ -172,8 +172,8 @@ export class MemoryLeader {
   }
 
   #endClaims (tokens: readonly number[]): void {
-    for (const { question, answer } of this.#claims) if (tokens.includes(question.token)) answer(claimed([]))
-    this.#claims = this.#claims.filter(({ question }) => !tokens.includes(question.token))
+    for (const { request, respond } of this.#claims) if (tokens.includes(request.token)) respond(claimed([]))
+    this.#claims = this.#claims.filter(({ request }) => !tokens.includes(request.token))
   }
 
   #put (job: NewJob): number {
@@ -269,11 +269,11 @@ export class MemoryLeader {
     ) {
       const claim = this.#claimOf(job.tube)!
       this.#claims.splice(this.#claims.indexOf(claim), 1)
-      claim.answer(claimed([this.#reserve(job, claim.question.token)]))
+      claim.respond(claimed([this.#reserve(job, claim.request.token)]))
     }
     const over = this.#claims.filter(({ endsMs }) => endsMs <= now)
     this.#claims = this.#claims.filter(({ endsMs }) => endsMs > now)
-    for (const { answer } of over) answer(claimed([]))
+    for (const { respond } of over) respond(claimed([]))
     this.nextMs = Math.min(
       ...Array.from(
         this.#jobs.values(),
@@ -285,7 +285,7 @@ export class MemoryLeader {
   }
 
   #claimOf (tube: string): Claim | undefined {
-    return this.#claims.find(({ question }) => question.tubes.includes(tube))
+    return this.#claims.find(({ request }) => request.tubes.includes(tube))
   }
 
   #inState (state: JobState, tube?: string): Job[] {
@@ -326,7 +326,7 @@ export class MemoryLeader {
       reserved: count('reserved'),
       buried: count('buried'),
       oldestReadyMs: 0,
-      waiting: this.#claims.filter(({ question }) => question.tubes.includes(name)).length,
+      waiting: this.#claims.filter(({ request }) => request.tubes.includes(name)).length,
       using: sum(0),
       watching: sum(1),
       put: tube.put,
@@ -339,4 +339,4 @@ export class MemoryLeader {
   }
 }
 
-const claimed = (jobs: readonly ClaimedJob[]): Answer => ({ kind: 'jobs-claimed', errorCode: 0, jobs })
+const claimed = (jobs: readonly ClaimedJob[]): Response => ({ kind: 'jobs-claimed', errorCode: 0, jobs })

@@ -70,9 +70,9 @@ class Client {
         const body = withBody.exec(this.#bytes.toString('latin1', 0, line))
         const end = line + 2 + (body === null ? 0 : Number(body[1]) + 2)
         if (this.#bytes.length >= end) {
-          const answer = this.#bytes.toString('latin1', 0, end)
+          const response = this.#bytes.toString('latin1', 0, end)
           this.#bytes = this.#bytes.subarray(end)
-          return answer
+          return response
         }
       }
       if (this.#hasEnded) return `${this.#bytes.toString('latin1')}(end)`
@@ -88,10 +88,10 @@ class Client {
 
   async end (): Promise<string[]> {
     this.#socket.end()
-    const answers: string[] = []
-    do answers.push(await this.next())
-    while (!answers.at(-1)!.endsWith('(end)'))
-    return answers
+    const responses: string[] = []
+    do responses.push(await this.next())
+    while (!responses.at(-1)!.endsWith('(end)'))
+    return responses
   }
 
   async leave (): Promise<void> {
@@ -117,29 +117,29 @@ export async function play (port: number, script: string, time = realTime): Prom
       /\\x(..)/g,
       (_, code: string) => String.fromCharCode(parseInt(code, 16))
     ).replaceAll(/(\S+)\{(\d+)\}/g, (_, part: string, count: string) => part.repeat(Number(count)))
-    const answers: string[] = []
+    const responses: string[] = []
     if (rest === 'leave') {
       await client.leave()
       clients.delete(name!)
     } else if (sign === '.') {
-      answers.push(...await client.end())
+      responses.push(...await client.end())
       clients.delete(name!)
     } else if (sign === '<') {
-      for (let i = 0; i < Number(digits || 1); i++) answers.push(await client.next())
+      for (let i = 0; i < Number(digits || 1); i++) responses.push(await client.next())
     } else {
       await client.send(sign === '!' ? text : `${text}\r\n`)
       const count = sign === '' ? 1 : sign === '*' ? Number(digits) : 0
-      for (let i = 0; i < count; i++) answers.push(await client.next())
+      for (let i = 0; i < count; i++) responses.push(await client.next())
     }
-    for (const answer of answers) {
+    for (const response of responses) {
       transcript += `  ${
-        JSON.stringify(answer.length > 2000 ? `${answer.slice(0, 50)}… ${answer.length} bytes` : answer)
+        JSON.stringify(response.length > 2000 ? `${response.slice(0, 50)}… ${response.length} bytes` : response)
       }\n`
     }
   }
   // Whoever has been told more than was awaited is found out here.
   for (const [name, client] of clients) {
-    transcript += `${name} ends\n` + (await client.end()).map(answer => `  ${JSON.stringify(answer)}\n`).join('')
+    transcript += `${name} ends\n` + (await client.end()).map(response => `  ${JSON.stringify(response)}\n`).join('')
   }
   return transcript
 }

@@ -58,7 +58,7 @@ async function open (
   return { kit, client: await kit.connect(t) }
 }
 
-const answer = (out: Parameters<React>[1], { replyTo, correlation }: AnyMessage, reply: object): void =>
+const respond = (out: Parameters<React>[1], { replyTo, correlation }: AnyMessage, reply: object): void =>
   out.tell(replyTo, { correlation, ...reply } as unknown as Message)
 
 t.test('a group belongs to the partition that Kafka chooses', async t => {
@@ -91,22 +91,22 @@ t.test("clients are sent to the leader of the group's partition", async t => {
 })
 
 t.test('the topic is made when a client first looks for a coordinator', async t => {
-  const asked: unknown[] = []
-  let refusal: string | null = 'the controller is busy'
+  const requested: unknown[] = []
+  let rejection: string | null = 'the controller is busy'
   const { kit, client } = await open(t, () => {}, {
     topics: [],
     controller: (message: AnyMessage, out) => {
       const { kind, name } = message
-      asked.push([kind, name])
-      if (refusal === null) {
+      requested.push([kind, name])
+      if (rejection === null) {
         out.tell(
           networkId,
           { kind: 'metadata-changed', topics: [groups], deleted: [], cluster: null } as unknown as Message
         )
       }
-      answer(out, message, {
+      respond(out, message, {
         kind: 'topics-created',
-        results: [{ name, errorCode: refusal === null ? NONE : ErrorCode.NOT_CONTROLLER, errorMessage: refusal }]
+        results: [{ name, errorCode: rejection === null ? NONE : ErrorCode.NOT_CONTROLLER, errorMessage: rejection }]
       })
     }
   })
@@ -118,24 +118,24 @@ t.test('the topic is made when a client first looks for a coordinator', async t 
   )
   t.match(await client.call(listGroups, 4, {}), { errorCode: NONE, groups: [] })
   t.match(await find(), { errorCode: COORDINATOR_NOT_AVAILABLE, errorMessage: 'the controller is busy' })
-  refusal = null
+  rejection = null
   t.match(await find(), { errorCode: NONE, nodeId: 2 })
   t.match(await find(), { errorCode: NONE, nodeId: 2 })
-  t.strictSame(asked, [['create-internal-topic', groupsTopic.name], ['create-internal-topic', groupsTopic.name]])
+  t.strictSame(requested, [['create-internal-topic', groupsTopic.name], ['create-internal-topic', groupsTopic.name]])
   // A user's topic of that name, of an earlier time, is none of the cluster's own.
   kit.system.tell(
     networkId,
     { kind: 'metadata-changed', topics: [{ ...groups, config: {} }], deleted: [], cluster: null } as unknown as Message
   )
   await find()
-  t.equal(asked.length, 3)
+  t.equal(requested.length, 3)
 })
 
 t.test("a request goes to the actor of the group's partition, and from other brokers back to the client", async t => {
-  const asked: ActorId[] = []
+  const requested: ActorId[] = []
   const { client } = await open(t, (message, out) => {
-    asked.push(out.self)
-    answer(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
+    requested.push(out.self)
+    respond(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
   })
   const beat = async (groupId: string): Promise<number> =>
     (await client.call(heartbeat, 4, { groupId, generationId: 1, memberId: 'm' })).errorCode
@@ -143,7 +143,7 @@ t.test("a request goes to the actor of the group's partition, and from other bro
     [await beat(groupIn(2)), await beat(groupIn(0)), await beat(groupIn(3)), await beat(groupIn(4))],
     [NONE, NONE, NOT_COORDINATOR, NOT_COORDINATOR]
   )
-  t.same(asked, [partitionId + 2, partitionId])
+  t.same(requested, [partitionId + 2, partitionId])
 })
 
 t.test('while the topic is closed, the broker that has the groups in memory goes on', async t => {
@@ -158,7 +158,7 @@ t.test('while the topic is closed, the broker that has the groups in memory goes
     (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
   const find = async (client: RawClient): Promise<unknown> =>
     (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })).coordinators[0]!.nodeId
-  const react: React = (message, out) => answer(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
+  const react: React = (message, out) => respond(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
   const before = { cluster: { ...cluster, featureLevel: 1 }, topics: [], groups: react }
   const { kit, client } = await open(t, () => {}, before)
   kit.system.tell(networkId, change([closed]))
@@ -190,25 +190,28 @@ t.test('while the topic is closed, the broker that has the groups in memory goes
 })
 
 t.test("what concerns several groups is asked of each one's coordinator, once, and answered in order", async t => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const { client } = await open(t, (message, out) => {
     const { kind } = message
-    asked.push([out.self - partitionId, message.groupIds ?? message.groups.map(({ groupId }: AnyMessage) => groupId)])
+    requested.push([
+      out.self - partitionId,
+      message.groupIds ?? message.groups.map(({ groupId }: AnyMessage) => groupId)
+    ])
     // The actor of partition 1 has just lost its lead.
     if (out.self === partitionId + 1) {
-      answer(out, message, { kind: 'undeliverable', reason: kind === 'offset-fetch' ? 'mailbox-full' : 'restarting' })
+      respond(out, message, { kind: 'undeliverable', reason: kind === 'offset-fetch' ? 'mailbox-full' : 'restarting' })
     } else if (kind === 'offset-fetch') {
-      answer(out, message, {
+      respond(out, message, {
         kind: 'offsets-fetched',
         groups: message.groups.map(({ groupId }: AnyMessage) => ({ groupId, errorCode: NONE, topics: [], others: [] }))
       })
     } else if (kind === 'delete-groups') {
-      answer(out, message, {
+      respond(out, message, {
         kind: 'groups-deleted',
         groups: message.groupIds.map((groupId: string) => ({ groupId, errorCode: NONE }))
       })
     } else {
-      answer(out, message, {
+      respond(out, message, {
         kind: 'groups-described',
         groups: message.groupIds.map((groupId: string) => ({
           groupId,
@@ -223,7 +226,7 @@ t.test("what concerns several groups is asked of each one's coordinator, once, a
   })
   const ids = [groupIn(2), groupIn(3), groupIn(0), groupIn(1), groupIn(2, 1)]
   const codes = [NONE, NOT_COORDINATOR, NONE, NOT_COORDINATOR, NONE]
-  const questions = [[2, [ids[0], ids[4]]], [0, [ids[2]]], [1, [ids[3]]]]
+  const requests = [[2, [ids[0], ids[4]]], [0, [ids[2]]], [1, [ids[3]]]]
   const rows = (groups: ReadonlyArray<{ groupId: string, errorCode: number }>): unknown =>
     groups.map(({ groupId, errorCode }) => [groupId, errorCode])
   const expected = ids.map((id, index) => [id, codes[index]])
@@ -234,7 +237,7 @@ t.test("what concerns several groups is asked of each one's coordinator, once, a
     expected,
     'no other error makes a consumer ask again'
   )
-  t.same(asked, [...questions, ...questions, ...questions])
+  t.same(requested, [...requests, ...requests, ...requests])
   t.same((await client.call(describeGroups, 5, { groups: [] })).groups, [])
 })
 
@@ -242,9 +245,9 @@ t.test('all groups that are run here are listed', async t => {
   let lost = -1
   const { client } = await open(t, (message, out) => {
     const index = out.self - partitionId
-    if (index === lost) answer(out, message, { kind: 'undeliverable', reason: 'restarting' })
+    if (index === lost) respond(out, message, { kind: 'undeliverable', reason: 'restarting' })
     else {
-      answer(out, message, {
+      respond(out, message, {
         kind: 'groups-listed',
         groups: [`b${index}`, `a${index}`, 'moved'].map(groupId => ({
           groupId,

@@ -18,17 +18,17 @@ import {
   topicId
 } from '../network-kit.ts'
 
-const askerId = 20 as ActorId
+const requesterId = 20 as ActorId
 const place = { topicId: topicId as TopicId, partition: 0 }
 
 /** Lets an actor ask. @returns what it is told */
 async function ask (kit: NetworkKit, place: Place): Promise<AnyMessage> {
   return await new Promise(resolve => {
-    kit.system.start(askerId, async () => ({
+    kit.system.start(requesterId, async () => ({
       started: out => {
         out.ask<AskLeader>(
           networkId,
-          { kind: 'ask-leader', place, question: { kind: 'find-outcome' }, waitMs: 5000 },
+          { kind: 'ask-leader', place, body: { kind: 'find-outcome' }, waitMs: 5000 },
           6000
         )
       },
@@ -37,15 +37,15 @@ async function ask (kit: NetworkKit, place: Place): Promise<AnyMessage> {
   })
 }
 
-const answers = (name: string) => (asked: AnyMessage, out: { tell: (to: ActorId, reply: Reply) => void }): void =>
+const responses = (name: string) => (requested: AnyMessage, out: { tell: (to: ActorId, reply: Reply) => void }): void =>
   out.tell(
-    asked.replyTo,
-    { kind: name, correlation: asked.correlation, asked: asked.kind, question: asked.question } as Reply
+    requested.replyTo,
+    { kind: name, correlation: requested.correlation, requested: requested.kind, body: requested.body } as Reply
   )
 
 t.test('the leader is an actor here', async t => {
-  const kit = await NetworkKit.open(t, { react: answers('here') as never })
-  t.match(await ask(kit, place), { kind: 'here', asked: 'find-outcome' })
+  const kit = await NetworkKit.open(t, { react: responses('here') as never })
+  t.match(await ask(kit, place), { kind: 'here', requested: 'find-outcome' })
 })
 
 t.test('another broker leads: its replica is asked through the links', async t => {
@@ -53,18 +53,18 @@ t.test('another broker leads: its replica is asked through the links', async t =
     images: [partitionImage({ leader: 2, replicas: [ownNode, 2], isr: [ownNode, 2], actor: partitionId })],
     cluster: clusterImage([brokerImage(ownNode), brokerImage(2)])
   })
-  await kit.system.start(linksId, async () => ({ receive: answers('link-answer') as never }))
-  t.match(await ask(kit, place), { kind: 'link-answer', asked: 'ask-partition', question: { kind: 'find-outcome' } })
+  await kit.system.start(linksId, async () => ({ receive: responses('link-answer') as never }))
+  t.match(await ask(kit, place), { kind: 'link-answer', requested: 'ask-partition', body: { kind: 'find-outcome' } })
 })
 
 t.test('a transactional id names the partition that its hash says', async t => {
   const index = groupPartition('orders', transactionsTopic.partitions)
   const partitions = Array.from(
     { length: transactionsTopic.partitions },
-    (_, i) => partitionImage({ actor: i === index ? partitionId : askerId })
+    (_, i) => partitionImage({ actor: i === index ? partitionId : requesterId })
   )
   const kit = await NetworkKit.open(t, {
-    react: answers('coordinator') as never,
+    react: responses('coordinator') as never,
     topics: [{
       name: transactionsTopic.name,
       id: 'f'.repeat(32) as TopicId,
@@ -78,7 +78,7 @@ t.test('a transactional id names the partition that its hash says', async t => {
 t.test('nobody leads, or nobody coordinates transactions yet', async t => {
   const kit = await NetworkKit.open(t, { images: [partitionImage({ leader: -1 })] })
   t.match(await ask(kit, place), { kind: 'undeliverable' })
-  await kit.system.stop(askerId)
+  await kit.system.stop(requesterId)
   t.match(await ask(kit, { transactions: 3 }), { kind: 'undeliverable' })
 })
 

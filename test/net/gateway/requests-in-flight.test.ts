@@ -9,10 +9,10 @@ const target = 9 as ActorId
 t.test('an answer finds its requester once; late and doubled ones find nobody; credit goes back once', t => {
   const settled: number[] = []
   const inFlight = new RequestsInFlight(0, (_target, bytes) => settled.push(bytes))
-  const answers: number[] = []
+  const responses: number[] = []
   const requester = {
     handleResponse: (part: number) => {
-      answers.push(part)
+      responses.push(part)
     }
   }
   const first = inFlight.add(requester, 1, target, 10)
@@ -22,7 +22,7 @@ t.test('an answer finds its requester once; late and doubled ones find nobody; c
   inFlight.respond(reply(second))
   inFlight.respond(reply(second))
   inFlight.forget(second)
-  t.same(answers, [2])
+  t.same(responses, [2])
   let third = inFlight.add(requester, 3, target, 30)
   while ((third & 0xffff) !== (second & 0xffff)) {
     inFlight.forget(third)
@@ -30,11 +30,11 @@ t.test('an answer finds its requester once; late and doubled ones find nobody; c
     third = inFlight.add(requester, 3, target, 30)
   }
   inFlight.respond(reply(second))
-  t.same(answers, [2], "an answer to the slot's earlier request")
+  t.same(responses, [2], "an answer to the slot's earlier request")
   inFlight.forget(third)
   inFlight.respond(reply(third))
   inFlight.respond(reply(first))
-  t.same(answers, [2, 1])
+  t.same(responses, [2, 1])
   t.same(settled, [20, 30, 10])
   t.equal(inFlight.capacity, 65_536)
   inFlight.respond(reply(0))
@@ -45,8 +45,8 @@ t.test('an answer finds its requester once; late and doubled ones find nobody; c
 t.test('a correlation comes again late, is never 0, and never that of a life before', t => {
   const requester = { handleResponse: () => {} }
   const used = new Set<number>()
-  for (let life = 0; life < 3; life++) {
-    const inFlight = new RequestsInFlight(life, () => {})
+  for (let incarnation = 0; incarnation < 3; incarnation++) {
+    const inFlight = new RequestsInFlight(incarnation, () => {})
     const seen = new Set<number>()
     for (
       let correlation = inFlight.add(requester, 0, target, 0);
@@ -59,7 +59,7 @@ t.test('a correlation comes again late, is never 0, and never that of a life bef
     t.ok(seen.size > 250_000, `${seen.size} requests one after the other`)
     t.notOk(seen.has(0))
     for (const correlation of seen) {
-      if (used.has(correlation)) t.fail(`life ${life} uses ${correlation} again`)
+      if (used.has(correlation)) t.fail(`life ${incarnation} uses ${correlation} again`)
       used.add(correlation)
     }
   }
@@ -68,10 +68,10 @@ t.test('a correlation comes again late, is never 0, and never that of a life bef
 
 t.test('all slots can be open at once', t => {
   const inFlight = new RequestsInFlight(7, () => {})
-  const answered: number[] = []
+  const responded: number[] = []
   const requester = {
     handleResponse: (part: number) => {
-      answered.push(part)
+      responded.push(part)
     }
   }
   const correlations: number[] = []
@@ -80,6 +80,6 @@ t.test('all slots can be open at once', t => {
   inFlight.respond(reply(correlations[5]!))
   correlations.push(inFlight.add(requester, 65_536, target, 0))
   inFlight.respond(reply(correlations.at(-1)!))
-  t.same(answered, [5, 65_536])
+  t.same(responded, [5, 65_536])
   t.end()
 })

@@ -83,7 +83,7 @@ class Server implements ConnectionOwner {
   }
 
   /** Resolves when an answer to the first client has begun. */
-  async hasAnswered (): Promise<void> {
+  async hasResponded (): Promise<void> {
     await until(() => this.connections.length > 0 && this.connections[0]!.takeTraffic().written > 0)
   }
 
@@ -112,8 +112,8 @@ async function everything (client: net.Socket): Promise<string> {
 }
 
 const request = (line: string, headers = ''): string => `${line} HTTP/1.1\r\nhost: x\r\n${headers}\r\n`
-const statusOf = (answer: string): number => Number(/^HTTP\/1\.1 (\d{3}) /.exec(answer)?.[1])
-const bodyOf = (answer: string): string => answer.slice(answer.indexOf('\r\n\r\n') + 4)
+const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3}) /.exec(response)?.[1])
+const bodyOf = (response: string): string => response.slice(response.indexOf('\r\n\r\n') + 4)
 
 t.test('each page is given once, whole, and ends its connection', async t => {
   const server = await Server.open(t)
@@ -125,9 +125,9 @@ t.test('each page is given once, whole, and ends its connection', async t => {
       ['/cluster/status', 200, '{"topics":[]}\n']
     ] as const
   ) {
-    const answer = await server.ask(t, request(`GET ${path}`, 'connection: keep-alive\r\n'))
-    t.same([statusOf(answer), bodyOf(answer)], [status, body], path)
-    t.match(answer, /\r\nconnection: close\r\n/)
+    const response = await server.ask(t, request(`GET ${path}`, 'connection: keep-alive\r\n'))
+    t.same([statusOf(response), bodyOf(response)], [status, body], path)
+    t.match(response, /\r\nconnection: close\r\n/)
     const head = await server.ask(t, request(`HEAD ${path}`))
     t.same([statusOf(head), bodyOf(head)], [status, ''], `${path}, its head only`)
     t.match(head, `content-length: ${body.length}\r\n`)
@@ -160,22 +160,22 @@ t.test('what is not served, and pages that cannot be made', async t => {
       ['HEAD /cluster/status', 500]
     ] as const
   ) {
-    const answer = await server.ask(t, request(line))
-    t.equal(statusOf(answer), status, line)
-    if (status === 405) t.match(answer, /\r\nallow: GET, HEAD\r\n/)
+    const response = await server.ask(t, request(line))
+    t.equal(statusOf(response), status, line)
+    if (status === 405) t.match(response, /\r\nallow: GET, HEAD\r\n/)
   }
 })
 
 t.test('a request that comes byte by byte', async t => {
   const server = await Server.open(t)
   const client = await server.connect(t)
-  const answer = everything(client)
+  const response = everything(client)
   client.setNoDelay(true)
   for (const byte of request('GET /health')) {
     client.write(byte)
     await new Promise(resolve => setImmediate(resolve))
   }
-  t.equal(bodyOf(await answer), '{"status":"ok"}\n')
+  t.equal(bodyOf(await response), '{"status":"ok"}\n')
 })
 
 t.test('what is no HTTP, or too much of it, is said so and ends its connection', async t => {
@@ -196,8 +196,8 @@ t.test('what is no HTTP, or too much of it, is said so and ends its connection',
 t.test('headers that do not end are refused once, however much comes behind', async t => {
   const server = await Server.open(t)
   await server.ask(t, request('GET /health')) // HTTP is loaded: what comes is looked at read by read
-  const answer = await server.ask(t, `GET /health HTTP/1.1\r\nx: ${'a'.repeat(4 * readBytes)}`)
-  t.equal(answer, 'HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n')
+  const response = await server.ask(t, `GET /health HTTP/1.1\r\nx: ${'a'.repeat(4 * readBytes)}`)
+  t.equal(response, 'HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n')
 })
 
 t.test('a body that nobody wants does not keep its request from being answered', async t => {
@@ -228,8 +228,8 @@ t.test('one request a connection: those sent behind it get no answer, and no pag
     'no HTTP at all\r\n\r\n'
   ]) {
     made = 0
-    const answer = await server.ask(t, request('GET /metrics') + behind)
-    t.same([statusOf(answer), bodyOf(answer)], [200, 'metric 1\n'])
+    const response = await server.ask(t, request('GET /metrics') + behind)
+    t.same([statusOf(response), bodyOf(response)], [200, 'metric 1\n'])
     t.equal(made, 1)
   }
 })
@@ -282,9 +282,9 @@ t.test('a page that the kernel does not take at once arrives whole', async t => 
   const client = await server.connect(t)
   client.pause()
   client.write(request('GET /metrics'))
-  await server.hasAnswered()
-  const answer = await everything(client)
-  t.ok(bodyOf(answer) === hugePage)
+  await server.hasResponded()
+  const response = await everything(client)
+  t.ok(bodyOf(response) === hugePage)
   await server.ended(1)
   t.same(server.closed, [''])
 })
@@ -297,7 +297,7 @@ t.test('while clients do not take what they asked for, others get short answers 
   const client = await server.connect(t)
   client.pause()
   client.write(request('GET /cluster/status'))
-  await server.hasAnswered()
+  await server.hasResponded()
   t.equal(statusOf(await server.ask(t, request('GET /metrics'))), 503)
   t.equal(statusOf(await server.ask(t, request('GET /health'))), 200)
   client.destroy()
@@ -312,17 +312,17 @@ t.test('while clients do not take what they asked for, others get short answers 
 
 t.test('a client that leaves before its page is made costs nothing', async t => {
   const page = Promise.withResolvers<string>()
-  const asked = Promise.withResolvers<void>()
+  const requested = Promise.withResolvers<void>()
   const server = await Server.open(t, {
     metrics: async () => {
-      asked.resolve()
+      requested.resolve()
       return { contentType: 'text/plain', text: await page.promise }
     },
     clusterStatus: () => ({ topics: 'x'.repeat(2000) })
   })
   const client = await server.connect(t)
   client.write(request('GET /metrics'))
-  await asked.promise
+  await requested.promise
   client.destroy()
   await server.ended(1)
   page.resolve(hugePage)

@@ -29,11 +29,11 @@ t.test('an answer to the network actor before a crash is none to the one after i
   await kit.crash()
   await lost
   const after = await kit.connect(t)
-  const answer = append(after, topic, 0, new Uint8Array(200))
+  const response = append(after, topic, 0, new Uint8Array(200))
   await until(() => appends.length === 2)
   kit.system.tell(partitionId, { kind: 'answer', which: 0 } as AnyMessage)
   kit.system.tell(partitionId, { kind: 'answer', which: 1 } as AnyMessage)
-  t.match(await answer, { errorCode: 0, baseOffset: 1 })
+  t.match(await response, { errorCode: 0, baseOffset: 1 })
 })
 
 t.test('a network actor that crashes while it encodes an answer lets go of all its connections', async t => {
@@ -58,9 +58,9 @@ t.test('a long poll outlasts a move of its partition, also while no more can be 
     idle: () => !busy
   })
   const [consumer, producer] = [await kit.connect(t), await kit.connect(t)]
-  let answered = false
+  let responded = false
   fetchFrom(consumer, [{ topic }], { maxWaitMs: 300_000 }).then(() => {
-    answered = true
+    responded = true
   }, () => {})
   await until(() => kit.system.stats().openAsks === 1)
   const left = kit.leavePartition(ActorState.moving)
@@ -72,14 +72,14 @@ t.test('a long poll outlasts a move of its partition, also while no more can be 
       topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(1 << 20) }] }]
     })
   }
-  await until(() => kit.system.stats().refused > 0)
+  await until(() => kit.system.stats().rejected > 0)
   const { receives } = kit.system.stats()
   busy = false
   await left
   await new Promise(resolve => setTimeout(resolve, 100))
   t.ok(kit.system.stats().receives - receives < 1000, 'it does not ask again and again')
   t.equal(kit.system.stats().crashes, 0)
-  t.notOk(answered)
+  t.notOk(responded)
   t.notOk(consumer.isClosed)
 })
 
@@ -190,17 +190,17 @@ t.test('once the broker stops no request begins, whoever waits', async t => {
     }
   })
   const client = await kit.connect(t)
-  const answers = Array.from({ length: 300 }, async () => await append(client, topic, 0, new Uint8Array(10)))
+  const responses = Array.from({ length: 300 }, async () => await append(client, topic, 0, new Uint8Array(10)))
   // More requests than one client may have under way.
   await until(() => appends.length === 128)
   kit.kafka.quiesce()
   kit.system.tell(partitionId, { kind: 'answer' } as AnyMessage)
-  await Promise.all(answers.slice(0, 128))
+  await Promise.all(responses.slice(0, 128))
   await new Promise(resolve => setTimeout(resolve, 20))
   t.equal(appends.length, 0)
   t.equal(kit.kafka.connections.openExchanges, 0)
   client.close()
-  await Promise.allSettled(answers)
+  await Promise.allSettled(responses)
 })
 
 t.test('clients that wait for room come in turn, and only the first of them is looked at', async t => {
@@ -219,19 +219,19 @@ t.test('clients that wait for room come in turn, and only the first of them is l
   // About half of them have room in what all clients of a thread may have under way.
   const count = 90
   const clients = await Promise.all(Array.from({ length: count }, async () => await kit.connect(t)))
-  const answers: Array<Promise<unknown>> = []
+  const responses: Array<Promise<unknown>> = []
   const paused = (): number => kit.metrics.at(metrics.readsPaused)
   for (const [i, client] of clients.entries()) {
-    answers.push(append(client, topic, i % 3, new Uint8Array(300_000).fill(i)))
+    responses.push(append(client, topic, i % 3, new Uint8Array(300_000).fill(i)))
     await until(() => order.length + paused() > i)
   }
   const pausedFirst = paused()
   t.ok(pausedFirst > 10, `${pausedFirst} wait`)
-  for (let answered = 0; answered < count; answered++) {
+  for (let responded = 0; responded < count; responded++) {
     await until(() => waiting.length > 0)
     kit.system.tell(partitionId, { kind: 'answer-one' } as AnyMessage)
   }
-  await Promise.all(answers)
+  await Promise.all(responses)
   t.same(order, Array.from({ length: count }, (_, i) => i), 'in the order in which they came')
   t.ok(paused() - pausedFirst <= count, `${paused() - pausedFirst} offers found no room`)
 })

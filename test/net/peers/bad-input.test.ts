@@ -2,14 +2,14 @@
 import { once } from 'node:events'
 import t from 'tap'
 import type { RaftGroupKey, MemberId, Term } from '../../../src/base/domain/ids.ts'
-import { metrics, peerDropReasons, peerRefusalReasons } from '../../../src/base/metrics/metrics.ts'
+import { metrics, peerDropReasons, peerRejectionReasons } from '../../../src/base/metrics/metrics.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
-import { beatFrame, FrameKey, type Hello, helloFrame, Purpose, Refusal } from '../../../src/net/peers/frames.ts'
+import { beatFrame, FrameKey, type Hello, helloFrame, Purpose, RejectReason } from '../../../src/net/peers/frames.ts'
 import type { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import { groupKeyBytes, raftMessageBytes, writeGroupKey, writeRaftMessage } from '../../../src/raft/wire.ts'
 import type { RaftMessage } from '../../../src/raft/messages.ts'
 import { memoryOf } from '../../../src/runtime/ring.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { oneOfEachKind } from '../../raft/messages.ts'
 import { until } from '../../until.ts'
 import { Broker, groupIds, groups, openPair } from './peer-kit.ts'
@@ -18,8 +18,8 @@ import { frameOf, hello, RawPeer } from './raw-peer.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const refusals = (broker: Broker, name: (typeof peerRefusalReasons)[number]): number =>
-  broker.count(metrics.peerRefusals, peerRefusalReasons.indexOf(name))
+const rejections = (broker: Broker, name: (typeof peerRejectionReasons)[number]): number =>
+  broker.count(metrics.peerRefusals, peerRejectionReasons.indexOf(name))
 
 function raftBody (message: RaftMessage, group: RaftGroupKey = groups[0]!): Uint8Array {
   const { bytes, view } = memoryOf(new ArrayBuffer(groupKeyBytes + raftMessageBytes(message)))
@@ -39,28 +39,28 @@ function askBody (message: unknown, changes: object = {}): Uint8Array {
 t.test('hellos that do not fit are refused with the reason', async t => {
   const broker = await Broker.open(t, { member: 1 })
   const cases: ReadonlyArray<[changes: Partial<Hello>, code: number, reason: RegExp]> = [
-    [{ clusterId: 'another' }, Refusal.cluster, /cluster another; this is cluster cluster-1/],
-    [{ clusterId: '' }, Refusal.cluster, /cluster/],
-    [{ to: 9 as MemberId }, Refusal.member, /to member 9; this is member 1/],
-    [{ from: 1 as MemberId }, Refusal.member, /two run with one data folder/],
-    [{ from: 0 as MemberId }, Refusal.malformed, /member 0/],
-    [{ from: -3 as MemberId }, Refusal.malformed, /member -3/],
-    [{ purpose: 3 as Purpose }, Refusal.malformed, /purpose 3/],
-    [{ versionMin: 2, versionMax: 5 }, Refusal.version, /versions 2 to 5; spoken are 1 to 1/],
-    [{ versionMin: 0, versionMax: 0 }, Refusal.version, /versions 0 to 0/]
+    [{ clusterId: 'another' }, RejectReason.cluster, /cluster another; this is cluster cluster-1/],
+    [{ clusterId: '' }, RejectReason.cluster, /cluster/],
+    [{ to: 9 as MemberId }, RejectReason.member, /to member 9; this is member 1/],
+    [{ from: 1 as MemberId }, RejectReason.member, /two run with one data folder/],
+    [{ from: 0 as MemberId }, RejectReason.malformed, /member 0/],
+    [{ from: -3 as MemberId }, RejectReason.malformed, /member -3/],
+    [{ purpose: 3 as Purpose }, RejectReason.malformed, /purpose 3/],
+    [{ versionMin: 2, versionMax: 5 }, RejectReason.version, /versions 2 to 5; spoken are 1 to 1/],
+    [{ versionMin: 0, versionMax: 0 }, RejectReason.version, /versions 0 to 0/]
   ]
   for (const [changes, code, reason] of cases) {
     const peer = await RawPeer.connect(t, broker)
     peer.write(helloFrame(hello(broker, changes)))
-    const refused = await peer.refusal()
-    t.match(refused, { code, reason }, JSON.stringify(changes))
+    const rejected = await peer.rejection()
+    t.match(rejected, { code, reason }, JSON.stringify(changes))
   }
   t.same(
     [
-      refusals(broker, 'cluster'),
-      refusals(broker, 'member'),
-      refusals(broker, 'version'),
-      refusals(broker, 'malformed')
+      rejections(broker, 'cluster'),
+      rejections(broker, 'member'),
+      rejections(broker, 'version'),
+      rejections(broker, 'malformed')
     ],
     [2, 2, 2, 3]
   )
@@ -85,22 +85,22 @@ t.test('what is no hello is refused or dropped', async t => {
   wrongMagic.write('KAFK', 12)
   const wrongVersion = Buffer.from(helloFrame(hello(broker)))
   wrongVersion.writeInt16BE(1, 6)
-  const answered: ReadonlyArray<[bytes: Uint8Array, code: number]> = [
-    [wrongMagic, Refusal.malformed],
-    [wrongVersion, Refusal.version],
-    [frameOf(FrameKey.raft, 1, new Uint8Array(40)), Refusal.malformed],
-    [frameOf(FrameKey.beat, 1, new Uint8Array(8)), Refusal.malformed],
-    [frameOf(FrameKey.hello, 0, new Uint8Array(0)), Refusal.malformed],
-    [frameOf(0, 9, Buffer.from('a produce request of a client that has the wrong port')), Refusal.malformed],
-    [frameOf(FrameKey.join, 0, Buffer.from([0xc1])), Refusal.malformed],
-    [frameOf(FrameKey.join, 0, Buffer.from([0xdd, 0xff, 0xff, 0xff, 0xff])), Refusal.malformed],
-    [frameOf(FrameKey.join, 0, encode('no object')), Refusal.malformed],
-    [frameOf(FrameKey.join, 0, encode(null)), Refusal.malformed]
+  const responded: ReadonlyArray<[bytes: Uint8Array, code: number]> = [
+    [wrongMagic, RejectReason.malformed],
+    [wrongVersion, RejectReason.version],
+    [frameOf(FrameKey.raft, 1, new Uint8Array(40)), RejectReason.malformed],
+    [frameOf(FrameKey.beat, 1, new Uint8Array(8)), RejectReason.malformed],
+    [frameOf(FrameKey.hello, 0, new Uint8Array(0)), RejectReason.malformed],
+    [frameOf(0, 9, Buffer.from('a produce request of a client that has the wrong port')), RejectReason.malformed],
+    [frameOf(FrameKey.join, 0, Buffer.from([0xc1])), RejectReason.malformed],
+    [frameOf(FrameKey.join, 0, Buffer.from([0xdd, 0xff, 0xff, 0xff, 0xff])), RejectReason.malformed],
+    [frameOf(FrameKey.join, 0, encode('no object')), RejectReason.malformed],
+    [frameOf(FrameKey.join, 0, encode(null)), RejectReason.malformed]
   ]
-  for (const [bytes, code] of answered) {
+  for (const [bytes, code] of responded) {
     const peer = await RawPeer.connect(t, broker)
     peer.write(bytes)
-    t.match(await peer.refusal(), { code }, Buffer.from(bytes).toString('hex', 0, 30))
+    t.match(await peer.rejection(), { code }, Buffer.from(bytes).toString('hex', 0, 30))
   }
   const silent: Uint8Array[] = [
     Buffer.from('GET / HTTP/1.1\r\n\r\n'),
@@ -112,9 +112,9 @@ t.test('what is no hello is refused or dropped', async t => {
   for (const bytes of silent) {
     const peer = await RawPeer.connect(t, broker)
     peer.write(bytes)
-    t.equal(await peer.refusal(), undefined, Buffer.from(bytes).toString('hex', 0, 30))
+    t.equal(await peer.rejection(), undefined, Buffer.from(bytes).toString('hex', 0, 30))
   }
-  t.equal(refusals(broker, 'malformed'), answered.length - 1 + silent.length)
+  t.equal(rejections(broker, 'malformed'), responded.length - 1 + silent.length)
   await until(() => broker.count(metrics.peerConnections) === 0)
   t.equal((broker.transports[0] as SocketTransport).lentBytes, 0)
   t.same(broker.crashes, [])
@@ -127,14 +127,14 @@ t.test('a hello that ends anywhere is no hello, and costs nothing', async t => {
     // Cut off by the end of the connection …
     const peer = await RawPeer.connect(t, broker)
     peer.socket.end(whole.subarray(0, size))
-    t.equal(await peer.refusal(), undefined)
+    t.equal(await peer.rejection(), undefined)
     if (size < 12) continue
     // … and by a length that says so.
     const other = await RawPeer.connect(t, broker)
     const cut = Buffer.from(whole.subarray(0, size))
     cut.writeInt32BE(size - 4)
     other.write(cut)
-    t.match(await other.refusal(), { code: Refusal.malformed })
+    t.match(await other.rejection(), { code: RejectReason.malformed })
   }
   t.equal(broker.count(metrics.peerLinks), 0)
   await until(() => broker.count(metrics.peerConnections) === 0)
@@ -160,18 +160,18 @@ t.test('peers that were welcomed and then say what is none', async t => {
     'MessagePack that lies': frameOf(FrameKey.controller, 1, Buffer.from([0xdd, 0x7f, 0xff, 0xff, 0xff])),
     'no message for a controller': frameOf(FrameKey.controller, 1, encode({ kind: 5 })),
     'nothing for a controller': frameOf(FrameKey.controller, 1, encode(null)),
-    'a question without its group': frameOf(FrameKey.ask, 1, good.subarray(0, 19)),
-    'no question': frameOf(FrameKey.ask, 1, good.subarray(0, 20)),
-    'a question without a kind': frameOf(FrameKey.ask, 1, askBody({ token: 1 })),
-    'a question of nobody': frameOf(FrameKey.ask, 1, askBody({ kind: 'end-claim', token: 1 }, { life: undefined })),
+    'a question without its group': frameOf(FrameKey.request, 1, good.subarray(0, 19)),
+    'no question': frameOf(FrameKey.request, 1, good.subarray(0, 20)),
+    'a question without a kind': frameOf(FrameKey.request, 1, askBody({ token: 1 })),
+    'a question of nobody': frameOf(FrameKey.request, 1, askBody({ kind: 'end-claim', token: 1 }, { life: undefined })),
     'a question that waits for a text': frameOf(
-      FrameKey.ask,
+      FrameKey.request,
       1,
       askBody({ kind: 'extend-job', id: 1, token: 1 }, { waitMs: 'x' })
     ),
-    'no answer': frameOf(FrameKey.answer, 1, encode({ life: 1, number: 1, thread: 0 })),
+    'no answer': frameOf(FrameKey.response, 1, encode({ life: 1, number: 1, thread: 0 })),
     'an answer to a thread below 0': frameOf(
-      FrameKey.answer,
+      FrameKey.response,
       1,
       encode({ life: 1, number: 1, thread: -1, reply: { kind: 'job-done' } })
     ),
@@ -181,13 +181,13 @@ t.test('peers that were welcomed and then say what is none', async t => {
     const peer = await (await RawPeer.connect(t, broker)).greet(broker)
     peer.write(frameOf(FrameKey.raft, 1, good))
     peer.write(bytes)
-    const refused = await peer.refusal()
-    if (name === 'too large') t.equal(refused, undefined, name)
-    else t.match(refused, { code: Refusal.malformed }, name)
+    const rejected = await peer.rejection()
+    if (name === 'too large') t.equal(rejected, undefined, name)
+    else t.match(rejected, { code: RejectReason.malformed }, name)
   }
   t.equal(broker.raftOf(groupIds[0]!).length, Object.keys(cases).length, 'what came before counts')
   t.equal(broker.got('controller-in').length, 0)
-  t.equal(refusals(broker, 'malformed'), Object.keys(cases).length)
+  t.equal(rejections(broker, 'malformed'), Object.keys(cases).length)
   t.same(broker.crashes, [])
 })
 
@@ -196,7 +196,7 @@ t.test('partitions get from other brokers only what they take from them, and onl
   const peer = await (await RawPeer.connect(t, broker)).greet(broker)
   const job = { tube: 'x', priority: 1, delayMs: 0, ttrMs: 1000, ownId: '', body: new Uint8Array(1) }
   const extend = { kind: 'extend-job', id: 1, token: 1 }
-  const refused: ReadonlyArray<[message: object, waitMs?: number]> = [
+  const rejected: ReadonlyArray<[message: object, waitMs?: number]> = [
     [{ kind: 'append', records: new Uint8Array(5) }, 10],
     [{ kind: 'raft-in', message: {} }],
     [{ kind: 'constructor' }, 10],
@@ -214,13 +214,13 @@ t.test('partitions get from other brokers only what they take from them, and onl
     [{ kind: 'end-claim', token: 1, correlation: 3 }]
   ]
   let number = 0
-  for (const [message, waitMs] of refused) {
-    peer.write(frameOf(FrameKey.ask, 1, askBody(message, { number: ++number, waitMs })))
+  for (const [message, waitMs] of rejected) {
+    peer.write(frameOf(FrameKey.request, 1, askBody(message, { number: ++number, waitMs })))
   }
-  peer.write(frameOf(FrameKey.ask, 1, askBody({ ...extend, ofALaterVersion: 1 }, { number: ++number, waitMs: 10 })))
+  peer.write(frameOf(FrameKey.request, 1, askBody({ ...extend, ofALaterVersion: 1 }, { number: ++number, waitMs: 10 })))
   await until(() => broker.got('extend-job').length > 0)
   t.equal(broker.received.filter(({ actor }) => actor === groupIds[0]).length, 1)
-  t.equal(refusals(broker, 'malformed'), refused.length)
+  t.equal(rejections(broker, 'malformed'), rejected.length)
   t.notOk(peer.closed)
   t.same(broker.crashes, [])
 })
@@ -240,7 +240,7 @@ t.test('a group that is not here costs its message and nothing else', async t =>
 
 t.test('frames cut at every place, and bytes that were changed, end a connection and never the broker', async t => {
   const [broker, other] = await openPair(t)
-  const chance = seededChance(4)
+  const random = seededRandom(4)
   const frames = Buffer.concat([
     ...oneOfEachKind().map(message =>
       frameOf(FrameKey.raft, 1, raftBody({ ...message, from: 7, to: 1 } as RaftMessage))
@@ -248,7 +248,7 @@ t.test('frames cut at every place, and bytes that were changed, end a connection
     frameOf(FrameKey.controller, 1, encode({ kind: 'x' }))
   ])
   const before = broker.got('raft-in').length
-  for (let cut = 0; cut < frames.length; cut += 1 + chance.uint32() % 7) {
+  for (let cut = 0; cut < frames.length; cut += 1 + random.uint32() % 7) {
     const peer = await (await RawPeer.connect(t, broker)).greet(broker)
     peer.socket.end(frames.subarray(0, cut))
     await once(peer.socket, 'close')
@@ -257,7 +257,7 @@ t.test('frames cut at every place, and bytes that were changed, end a connection
   for (let run = 0; run < 200; run++) {
     const peer = await (await RawPeer.connect(t, broker)).greet(broker)
     const bytes = Buffer.from(frames)
-    for (let i = 0; i < 3; i++) bytes[chance.uint32() % bytes.length] = chance.uint32()
+    for (let i = 0; i < 3; i++) bytes[random.uint32() % bytes.length] = random.uint32()
     peer.socket.end(bytes)
     await once(peer.socket, 'close')
   }
@@ -275,7 +275,7 @@ t.test('beats are answered with who this is, and nothing but beats', async t => 
   const { key, correlation, body } = await peer.frame()
   t.same([key, correlation, Number(body.readBigInt64BE(0))], [FrameKey.beat, 31, 1000])
   peer.write(frameOf(FrameKey.raft, 1, raftBody({ kind: 'timeout-now', from: 7, to: 1, term: 1 } as RaftMessage)))
-  t.match(await peer.refusal(), { code: Refusal.malformed })
+  t.match(await peer.rejection(), { code: RejectReason.malformed })
   t.equal(broker.got('raft-in').length, 0)
 })
 
@@ -296,7 +296,7 @@ t.test('more connections than there may be are refused', async t => {
   const peers = await Promise.all([1, 2, 3].map(async () => await RawPeer.connect(t, broker)))
   await until(() => broker.count(metrics.peerConnections) === 3)
   const fourth = await RawPeer.connect(t, broker)
-  t.match(await fourth.refusal(), { code: Refusal.full })
+  t.match(await fourth.rejection(), { code: RejectReason.full })
   peers[0]!.socket.destroy()
   await until(() => broker.count(metrics.peerConnections) === 2)
   await (await RawPeer.connect(t, broker)).greet(broker)

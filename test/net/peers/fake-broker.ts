@@ -9,8 +9,8 @@ import {
   type Hello,
   readHeader,
   readHello,
-  Refusal,
-  refusedFrame,
+  RejectReason,
+  rejectionFrame,
   welcomeFrame
 } from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
@@ -30,7 +30,7 @@ export class FakeConnection {
   #chunks: Buffer[] = []
   #bytes = 0
 
-  constructor (socket: net.Socket, answer: (connection: FakeConnection, frame: FakeFrame) => void) {
+  constructor (socket: net.Socket, respond: (connection: FakeConnection, frame: FakeFrame) => void) {
     this.socket = socket
     socket.on('error', () => {})
     socket.on('close', () => {
@@ -49,7 +49,7 @@ export class FakeConnection {
         if (key === FrameKey.hello) this.hello = readHello(reader)
         const frame = { key, correlation, bytes: Buffer.from(all.subarray(reader.position, end)) }
         if (key !== FrameKey.hello) this.frames.push(frame)
-        answer(this, frame)
+        respond(this, frame)
         all = all.subarray(end)
         this.#chunks = [all]
         this.#bytes = all.length
@@ -100,8 +100,8 @@ export class FakeBroker {
     return this.connections.filter(({ hello }) => hello?.purpose === purpose)
   }
 
-  refuse (connection: FakeConnection, correlation: number, reason: string): void {
-    connection.socket.end(refusedFrame(correlation, { code: Refusal.unavailable, reason }))
+  reject (connection: FakeConnection, correlation: number, reason: string): void {
+    connection.socket.end(rejectionFrame(correlation, { code: RejectReason.unavailable, reason }))
   }
 
   close (): void {

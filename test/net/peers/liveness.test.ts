@@ -13,7 +13,7 @@ const two = 2 as MemberId
 function setUp (): {
   liveness: Liveness
   told: string[]
-  ticks: (count: number, answers?: readonly MemberId[]) => void
+  ticks: (count: number, responses?: readonly MemberId[]) => void
 } {
   const told: string[] = []
   let now = 1000
@@ -23,9 +23,9 @@ function setUp (): {
   return {
     liveness,
     told,
-    ticks: (count, answers = []) => {
+    ticks: (count, responses = []) => {
       for (; count > 0; count--) {
-        for (const member of answers) liveness.heard(member, 7)
+        for (const member of responses) liveness.heard(member, 7)
         now += beatMs
         liveness.tick(now)
       }

@@ -1,6 +1,6 @@
 /** Frames between brokers without sockets, in virtual time: whole frames are delivered late, twice or never, as a test says. */
 import type { HostPort } from '../../../src/base/address.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { eachFrame, lengthBytes } from '../../../src/net/peers/frames.ts'
 import type {
   CloseReason,
@@ -16,7 +16,7 @@ type Accept = (connection: FrameConnection) => FrameHandler
 
 export class MemoryNetwork {
   readonly scheduler: VirtualScheduler
-  readonly chance = seededChance(11)
+  readonly random = seededRandom(11)
   delayMs = 1
   /** Of frames, in [0, 1]. */
   loss = 0
@@ -72,7 +72,7 @@ export class MemoryNetwork {
       const far = new Side(this, port, from)
       near.other = far
       far.other = near
-      far.handler = accepts[this.chance.uint32() % accepts.length]!(far)
+      far.handler = accepts[this.random.uint32() % accepts.length]!(far)
       handler.opened()
     })
     return near
@@ -101,13 +101,13 @@ export class Side implements FrameConnection {
   }
 
   write (pieces: readonly Uint8Array[]): boolean {
-    const { scheduler, chance, delayMs, loss, twice, withheld } = this.#network
+    const { scheduler, random, delayMs, loss, twice, withheld } = this.#network
     for (const piece of pieces) {
       eachFrame(piece, (start, end) => {
         const key = piece[start]! << 8 | piece[start + 1]!
         if (withheld(this, key)) return
         this.keys.add(key)
-        for (let times = chance.next() < loss ? 0 : chance.next() < twice ? 2 : 1; times > 0; times--) {
+        for (let times = random.next() < loss ? 0 : random.next() < twice ? 2 : 1; times > 0; times--) {
           const frame = piece.slice(start - lengthBytes, end)
           scheduler.later(delayMs, () => {
             if (!this.#isCut) this.other?.deliver(frame)
@@ -116,7 +116,7 @@ export class Side implements FrameConnection {
       })
     }
     // As a kernel that is busy: copied, but told later.
-    if (chance.next() < 0.5) return true
+    if (random.next() < 0.5) return true
     scheduler.later(delayMs, () => {
       if (!this.closed) this.handler.taken()
     })

@@ -3,10 +3,10 @@ import t, { type Test } from 'tap'
 import type { ClaimJobs, FinishJob, JobsClaimed, PutJobs } from '../../../src/actors/jobs/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { openBytesMax } from '../../../src/net/peers/open-questions.ts'
-import type { Outbox, Question } from '../../../src/runtime/actor.ts'
+import type { Outbox, RequestBody } from '../../../src/runtime/actor.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import { type AnyMessage, Broker, groupIds, groups } from './peer-kit.ts'
@@ -14,11 +14,11 @@ import { type AnyMessage, Broker, groupIds, groups } from './peer-kit.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const put = (tube: string, body: Uint8Array = Buffer.from('hello')): Question<PutJobs> => ({
+const put = (tube: string, body: Uint8Array = Buffer.from('hello')): RequestBody<PutJobs> => ({
   kind: 'put-jobs',
   jobs: [{ tube, priority: 1, delayMs: 0, ttrMs: 60_000, ownId: '', body }]
 })
-const finish: Question<FinishJob> = { kind: 'finish-job', id: 5, token: 6, to: 'deleted', delayMs: 0, priority: -1 }
+const finish: RequestBody<FinishJob> = { kind: 'finish-job', id: 5, token: 6, to: 'deleted', delayMs: 0, priority: -1 }
 const stored = ({ replyTo, correlation }: AnyMessage, out: Outbox): void =>
   out.tell(replyTo, { kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] } as Message)
 
@@ -51,7 +51,7 @@ t.test('the partition is asked, and its answer comes back to whoever asked, betw
   for (const thread of [0, 1, 2]) {
     const correlation = a.ask(b.member, put(`tube-${thread}`), { group: groups[thread]!, thread })
     await scheduler.advance(10)
-    t.same(a.answersTo(correlation), [{ kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] }])
+    t.same(a.responsesTo(correlation), [{ kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] }])
     t.match(b.got('put-jobs', groupIds[thread]), [{
       jobs: [{ tube: `tube-${thread}`, body: new Uint8Array(Buffer.from('hello')) }]
     }])
@@ -66,13 +66,13 @@ t.test('the partition is asked, and its answer comes back to whoever asked, betw
 
 t.test('frames are lost, doubled and overtaken, connections end: no question is given to a partition twice, and each ends once', async t => {
   const { scheduler, network, a, b } = await setUp(t)
-  const chance = seededChance(5)
+  const random = seededRandom(5)
   network.loss = 0.1
   network.twice = 0.2
-  const asked: number[] = []
+  const requested: number[] = []
   for (let i = 0; i < 2000; i++) {
-    network.delayMs = chance.next() < 0.1 ? 20 : 1
-    asked.push(a.ask(b.member, put(`tube-${i}`), { waitMs: 2000 }))
+    network.delayMs = random.next() < 0.1 ? 20 : 1
+    requested.push(a.ask(b.member, put(`tube-${i}`), { waitMs: 2000 }))
     if (i % 500 === 499) { for (const side of network.sides) side.close('reset') }
     await scheduler.advance(5)
   }
@@ -80,14 +80,14 @@ t.test('frames are lost, doubled and overtaken, connections end: no question is 
   const tubes = b.got('put-jobs').map(({ jobs }) => jobs[0].tube)
   t.equal(new Set(tubes).size, tubes.length)
   t.ok(tubes.length > 500, `${tubes.length} arrived`)
-  t.ok(asked.every(correlation => a.answersTo(correlation).length === 1))
-  t.ok(asked.filter(correlation => a.answersTo(correlation)[0]!.kind === 'jobs-put').length > 500)
+  t.ok(requested.every(correlation => a.responsesTo(correlation).length === 1))
+  t.ok(requested.filter(correlation => a.responsesTo(correlation)[0]!.kind === 'jobs-put').length > 500)
   t.same([...a.crashes, ...b.crashes], [])
 })
 
 t.test('what cannot be sent is refused at once', async t => {
   const { scheduler, network, a, b } = await setUp(t, () => {})
-  const reasonOf = (correlation: number): string => a.answersTo(correlation)[0]?.reason
+  const reasonOf = (correlation: number): string => a.responsesTo(correlation)[0]?.reason
   t.equal(reasonOf(a.ask(9 as MemberId, finish)), 'mailbox-full', 'there is no such member')
   const first = a.ask(b.member, put('x', new Uint8Array(openBytesMax / 2)))
   t.equal(
@@ -108,33 +108,33 @@ t.test('a question ends when its group is not there, its peer or connection is l
   const { scheduler, network, a, b } = await setUp(t, () => {})
   const elsewhere = a.ask(b.member, finish, { group: `${'f'.repeat(32)}-0` as RaftGroupKey })
   await scheduler.advance(10)
-  t.match(a.answersTo(elsewhere), [{ kind: 'undeliverable', reason: 'dead' }])
+  t.match(a.responsesTo(elsewhere), [{ kind: 'undeliverable', reason: 'dead' }])
 
   const late = a.ask(b.member, finish, { waitMs: 3000 })
   await scheduler.advance(2900)
-  t.same(a.answersTo(late), [])
+  t.same(a.responsesTo(late), [])
   await scheduler.advance(1200)
-  t.match(a.answersTo(late), [{ kind: 'undeliverable' }])
+  t.match(a.responsesTo(late), [{ kind: 'undeliverable' }])
 
   const connection = a.ask(b.member, finish)
   await scheduler.advance(10)
-  for (const side of network.sides) if (side.keys.has(FrameKey.ask)) side.close('reset')
+  for (const side of network.sides) if (side.keys.has(FrameKey.request)) side.close('reset')
   await scheduler.advance(1)
-  t.match(a.answersTo(connection), [{ kind: 'undeliverable', reason: 'restarting' }])
+  t.match(a.responsesTo(connection), [{ kind: 'undeliverable', reason: 'restarting' }])
   await scheduler.advance(1000)
 
   const peer = a.ask(b.member, finish)
   await scheduler.advance(10)
   network.cutOff(1, 2)
   await scheduler.advance(800)
-  t.match(a.answersTo(peer), [{ kind: 'undeliverable', reason: 'restarting' }])
+  t.match(a.responsesTo(peer), [{ kind: 'undeliverable', reason: 'restarting' }])
   network.cut.clear()
   await scheduler.advance(6000)
 
   const member = a.ask(b.member, finish)
   await scheduler.advance(10)
   a.know()
-  t.match(a.answersTo(member), [{ kind: 'undeliverable', reason: 'restarting' }], 'it is no member any more')
+  t.match(a.responsesTo(member), [{ kind: 'undeliverable', reason: 'restarting' }], 'it is no member any more')
   t.equal(b.got('finish-job').length, 4)
 })
 
@@ -147,29 +147,29 @@ t.test('an answer to an earlier life of the links is dropped', async t => {
   await scheduler.advance(10)
   a.crash()
   await scheduler.advance(3000)
-  t.match(a.answersTo(before), [{ kind: 'undeliverable' }])
+  t.match(a.responsesTo(before), [{ kind: 'undeliverable' }])
   const after = a.ask(b.member, put('after'))
   await scheduler.advance(10)
   t.equal(waiting.length, 2)
   waiting[0]!()
   await scheduler.advance(10)
-  t.same([a.answersTo(before).length, a.answersTo(after).length], [1, 0])
+  t.same([a.responsesTo(before).length, a.responsesTo(after).length], [1, 0])
   waiting[1]!()
   await scheduler.advance(10)
-  t.match(a.answersTo(after), [{ kind: 'jobs-put' }])
+  t.match(a.responsesTo(after), [{ kind: 'jobs-put' }])
 })
 
 t.test('an answer that is none to this question, or malformed, reaches nobody', async t => {
-  const answers = [{ kind: 'job-done', errorCode: 0, isDone: true }, { kind: 'jobs-put', errorCode: 0, ids: 'x' }]
+  const responses = [{ kind: 'job-done', errorCode: 0, isDone: true }, { kind: 'jobs-put', errorCode: 0, ids: 'x' }]
   let next = 0
   const { scheduler, a, b } = await setUp(
     t,
-    ({ replyTo, correlation }, out) => out.tell<AnyMessage>(replyTo, { ...answers[next++]!, correlation })
+    ({ replyTo, correlation }, out) => out.tell<AnyMessage>(replyTo, { ...responses[next++]!, correlation })
   )
-  for (const answer of answers) {
+  for (const response of responses) {
     const correlation = a.ask(b.member, put('x'))
     await scheduler.advance(10)
-    t.match(a.answersTo(correlation), [{ kind: 'undeliverable' }], JSON.stringify(answer))
+    t.match(a.responsesTo(correlation), [{ kind: 'undeliverable' }], JSON.stringify(response))
   }
 })
 
@@ -181,8 +181,8 @@ t.test('an answer that is too large is replaced by a short one', async t => {
     ({ replyTo, correlation }, out) =>
       out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode: 0, jobs: Array(40).fill(job) })
   )
-  const claim: Question<ClaimJobs> = { kind: 'claim-jobs', tubes: ['x'], limit: 40, token: 3, waitMs: 0 }
+  const claim: RequestBody<ClaimJobs> = { kind: 'claim-jobs', tubes: ['x'], limit: 40, token: 3, waitMs: 0 }
   const correlation = a.ask(b.member, claim)
   await scheduler.advance(10)
-  t.match(a.answersTo(correlation), [{ kind: 'undeliverable', reason: 'dead' }])
+  t.match(a.responsesTo(correlation), [{ kind: 'undeliverable', reason: 'dead' }])
 })

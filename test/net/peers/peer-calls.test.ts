@@ -1,10 +1,10 @@
 /** Brokers without a cluster: who are you, and may I join. */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../src/base/logging/logger.ts'
-import { metrics, peerRefusalReasons } from '../../../src/base/metrics/metrics.ts'
+import { metrics, peerRejectionReasons } from '../../../src/base/metrics/metrics.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { readJoinRequest } from '../../../src/discovery/answers.ts'
-import { FrameKey, helloFrame, packedFrame, Refusal } from '../../../src/net/peers/frames.ts'
+import { FrameKey, helloFrame, packedFrame, RejectReason } from '../../../src/net/peers/frames.ts'
 import { PeerCalls } from '../../../src/net/peers/peer-calls.ts'
 import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import { nodeScheduler } from '../../../src/runtime/scheduler.ts'
@@ -27,10 +27,10 @@ const calls = new PeerCalls({
   logger: silentLogger
 })
 
-async function joinable (t: Test, answer: (body: any) => object | undefined): Promise<Broker> {
+async function joinable (t: Test, respond: (body: any) => object | undefined): Promise<Broker> {
   const controller: BrokerOptions['controller'] = (message, out) => {
     if (message.kind !== 'join') return
-    const reply = answer(message.body)
+    const reply = respond(message.body)
     if (reply !== undefined) {
       out.tell(message.replyTo, { kind: 'joined', correlation: message.correlation, ...reply } as AnyMessage)
     }
@@ -41,12 +41,12 @@ async function joinable (t: Test, answer: (body: any) => object | undefined): Pr
 t.test('a member says who it is, and so does a broker that is none yet', async t => {
   const broker = await Broker.open(t, { member: 1 })
   t.same(await calls.discover(broker.address, longMs), { nodeName: 'node-1' })
-  const answering = await calls.answer({ host: '127.0.0.1', port: 0 }, () => ({
+  const responding = await calls.listen({ host: '127.0.0.1', port: 0 }, () => ({
     nodeName: 'fresh',
     clusterId: null,
     list: [1, 2]
   }))
-  const at = { host: '127.0.0.1', port: answering.port }
+  const at = { host: '127.0.0.1', port: responding.port }
   t.same(
     await Promise.all([calls.discover(at, longMs), calls.discover(at, longMs)]),
     Array(2).fill({ nodeName: 'fresh', clusterId: null, list: [1, 2] })
@@ -55,32 +55,32 @@ t.test('a member says who it is, and so does a broker that is none yet', async t
     calls.join(at, { nodeName: 'x' }, longMs),
     /refused \(unavailable\): this broker belongs to no cluster yet/
   )
-  const peer = await RawPeer.connect(t, answering)
+  const peer = await RawPeer.connect(t, responding)
   peer.write(helloFrame(hello(broker)))
-  t.match(await peer.refusal(), { code: Refusal.unavailable })
-  await answering.close()
+  t.match(await peer.rejection(), { code: RejectReason.unavailable })
+  await responding.close()
   await t.rejects(calls.discover(at, longMs), /127.0.0.1:\d+: ECONNREFUSED/)
-  const again = await calls.answer(at, () => ({}))
+  const again = await calls.listen(at, () => ({}))
   await again.close()
 })
 
 t.test('a port that is taken', async t => {
   const broker = await Broker.open(t, { member: 1 })
-  await t.rejects(calls.answer(broker.address, () => ({})), { code: 'EADDRINUSE' })
+  await t.rejects(calls.listen(broker.address, () => ({})), { code: 'EADDRINUSE' })
 })
 
 t.test('a join goes to the controller, and its answer comes back as it is', async t => {
   const broker = await joinable(t, body => ({ errorCode: 0, member: body.number, peers: [{ host: 'h', port: 1 }] }))
   // In all more than may wait at a time.
   for (let round = 0; round < 5; round++) {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from(
         { length: 20 },
         async (_, number) => await calls.join(broker.address, { nodeName: 'n', number }, longMs)
       )
     )
     t.same(
-      answers,
+      responses,
       Array.from({ length: 20 }, (_, number) => ({
         kind: 'joined',
         errorCode: 0,
@@ -109,22 +109,22 @@ t.test('several questions over one connection are answered with their numbers', 
     [FrameKey.joined, 7]
   ])
   peer.write(helloFrame(hello(broker)))
-  t.match(await peer.refusal(), { code: Refusal.malformed }, 'who asks is no peer')
+  t.match(await peer.rejection(), { code: RejectReason.malformed }, 'who asks is no peer')
 })
 
 t.test('questions are bounded, in number and in time', async t => {
   const broker = await joinable(t, () => undefined)
   const peer = await RawPeer.connect(t, broker)
   for (let i = 0; i < 17; i++) peer.write(packedFrame(FrameKey.discover, i, undefined))
-  t.match(await peer.refusal(), { code: Refusal.malformed, reason: /more than 16 questions/ })
+  t.match(await peer.rejection(), { code: RejectReason.malformed, reason: /more than 16 questions/ })
   const joining = await Promise.all(Array.from({ length: 5 }, async () => await RawPeer.connect(t, broker)))
   for (const other of joining) for (let i = 0; i < 16; i++) other.write(packedFrame(FrameKey.join, i, {}))
   await until(() => joining.flatMap(({ frames }) => frames).length === 16)
   t.ok(
-    joining.flatMap(({ frames }) => frames).every(({ key }) => key === FrameKey.refused),
+    joining.flatMap(({ frames }) => frames).every(({ key }) => key === FrameKey.rejected),
     '64 wait, the others are told so'
   )
-  t.equal(broker.count(metrics.peerRefusals, peerRefusalReasons.indexOf('full')), 16)
+  t.equal(broker.count(metrics.peerRefusals, peerRejectionReasons.indexOf('full')), 16)
   await t.rejects(calls.join(broker.address, { bytes: new Uint8Array(70_000) }, longMs), /at most 65536 are taken/)
 })
 
@@ -140,16 +140,16 @@ t.test('a controller that is not there, or says too much', async t => {
 
 t.test('answers that are none', async t => {
   const fake = await FakeBroker.listen(t, 2)
-  const answers: ReadonlyArray<[bytes: Uint8Array, reason: RegExp]> = [
+  const responses: ReadonlyArray<[bytes: Uint8Array, reason: RegExp]> = [
     [frameOf(FrameKey.joined, 0, encode({})), /malformed answer: key 20009/],
     [frameOf(FrameKey.discovered, 0, Buffer.from([0xc1])), /malformed answer/],
     [frameOf(FrameKey.discovered, 0, Buffer.from([0xdf, 0xff, 0xff, 0xff, 0xff])), /malformed answer/],
     [frameOf(FrameKey.discovered, 0, new Uint8Array(0)), /malformed answer/],
-    [frameOf(FrameKey.refused, 0, new Uint8Array(1)), /malformed answer/],
+    [frameOf(FrameKey.rejected, 0, new Uint8Array(1)), /malformed answer/],
     [Buffer.from([0x7f, 0xff, 0xff, 0xff]), /a frame of 2147483647 bytes/],
     [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), /a frame of/]
   ]
-  for (const [bytes, reason] of answers) {
+  for (const [bytes, reason] of responses) {
     fake.onFrame = connection => connection.socket.write(bytes)
     await t.rejects(calls.discover(fake.address, longMs), reason)
   }
@@ -161,11 +161,11 @@ t.test('time runs out: for an answer, and for who is connected and says nothing'
   const scheduler = new VirtualScheduler()
   const network = new MemoryNetwork(scheduler)
   const virtual = new PeerCalls({ transport: network.transport(3), scheduler, logger: silentLogger })
-  const answering = await virtual.answer({ host: 'x', port: 3 }, () => ({ nodeName: 'fresh' }))
+  const responding = await virtual.listen({ host: 'x', port: 3 }, () => ({ nodeName: 'fresh' }))
   const other = new PeerCalls({ transport: network.transport(4), scheduler, logger: silentLogger })
-  const asked = other.discover({ host: 'x', port: 3 }, 100)
+  const requested = other.discover({ host: 'x', port: 3 }, 100)
   await scheduler.advance(50)
-  t.same(await asked, { nodeName: 'fresh' })
+  t.same(await requested, { nodeName: 'fresh' })
   network.cutOff(3, 4)
   const late = t.rejects(other.discover({ host: 'x', port: 3 }, 100), /no answer within 100 ms/)
   await scheduler.advance(100)
@@ -187,7 +187,7 @@ t.test('time runs out: for an answer, and for who is connected and says nothing'
   t.notOk(closed)
   await scheduler.advance(4000)
   t.ok(closed)
-  await answering.close()
+  await responding.close()
 })
 
 t.test('a broker that stops lets nobody wait', async t => {

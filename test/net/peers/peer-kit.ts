@@ -1,13 +1,13 @@
 /** Brokers that are links and nothing else, with real sockets on 127.0.0.1, and actors that write down what they are told. */
 import type { Test } from 'tap'
-import { foreignJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replica/link-messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, ThreadIndex } from '../../../src/base/domain/ids.ts'
 import { silentLogger, type Logger } from '../../../src/base/logging/logger.ts'
 import { createMetrics, type Metric, MetricRow } from '../../../src/base/metrics/metrics.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { peerLimits, type PeerLinksOptions } from '../../../src/net/peers/peer-links-options.ts'
 import { PeerLinks } from '../../../src/net/peers/peer-links.ts'
 import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
@@ -68,7 +68,7 @@ export class Broker {
   port = 0
   peers: PeerAddress[] = []
   #incarnation: number
-  #lives = 0
+  #incarnations = 0
   #correlation = 0
   readonly #options: BrokerOptions
 
@@ -129,14 +129,14 @@ export class Broker {
           listen: { host: '127.0.0.1', port: this.port, reusePort: true },
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
-          foreignKinds: foreignJobKinds,
+          remoteKinds: remoteJobKinds,
           limits: { ...peerLimits(1 << 20), ...this.#options.limits }
         },
         {
           self,
           runtime: this.system,
           transport,
-          chance: seededChance(this.member + 100 * this.#lives++),
+          random: seededRandom(this.member + 100 * this.#incarnations++),
           metrics: this.metrics,
           logger: this.#logger()
         }
@@ -217,18 +217,18 @@ export class Broker {
   }
 
   /** Asks a partition on another broker in the name of the controller. @returns the correlation of the answer */
-  ask (to: MemberId, question: Message, { group = groups[0]!, waitMs = 10_000, thread = 0 } = {}): number {
+  ask (to: MemberId, body: Message, { group = groups[0]!, waitMs = 10_000, thread = 0 } = {}): number {
     const correlation = ++this.#correlation
     this.system.ask(
       linksId(thread),
-      { kind: 'ask-partition', replyTo: controllerId, correlation, to, group, question, waitMs } as Request,
+      { kind: 'ask-partition', replyTo: controllerId, correlation, to, group, body, waitMs } as Request,
       2 * waitMs
     )
     return correlation
   }
 
   /** Answers that the controller got to a question of {@link ask}. */
-  answersTo (correlation: number): AnyMessage[] {
+  responsesTo (correlation: number): AnyMessage[] {
     return this.received.filter(({ actor, message }) => actor === controllerId && message.correlation === correlation)
       .map(({ message }) => message)
   }

@@ -98,9 +98,9 @@ const droppedFor = (broker: Broker, reason: (typeof peerDropReasons)[number]): n
 
 t.test('links of a broker that crash come back, know groups and peers again, and messages flow', async t => {
   const [a, b] = await openPair(t)
-  const life = b.links[0]
+  const incarnation = b.links[0]
   b.crash()
-  await until(() => b.links[0] !== life)
+  await until(() => b.links[0] !== incarnation)
   // Sent again and again, as Raft does: some are lost while the links are made anew.
   for (let i = 0; a.got('raft-in').length === 0 || b.got('raft-in').length === 0; i++) {
     a.raft({ ...timeoutNow, to: b.member })
@@ -139,9 +139,9 @@ t.test('a connection that ends is made again, as often as it ends', async t => {
 
 t.test('one that does not welcome, or says something else, is tried again', async t => {
   const a = await Broker.open(t, { member: 1 })
-  type Answer = (fake: FakeBroker, connection: FakeConnection, correlation: number) => void
-  const answers: Answer[] = [
-    (fake, connection, correlation) => fake.refuse(connection, correlation, 'not yet'),
+  type Response = (fake: FakeBroker, connection: FakeConnection, correlation: number) => void
+  const responses: Response[] = [
+    (fake, connection, correlation) => fake.reject(connection, correlation, 'not yet'),
     (fake, { socket }) => {
       socket.write(welcomeFrame(0, { version: 2, member: fake.member }))
     },
@@ -159,20 +159,20 @@ t.test('one that does not welcome, or says something else, is tried again', asyn
     },
     () => {} // it says nothing
   ]
-  const fakes = await Promise.all(answers.map(async (answer, i) => {
+  const fakes = await Promise.all(responses.map(async (respond, i) => {
     const fake = await FakeBroker.listen(t, 2 + i)
     const welcome = fake.onFrame
     let first = true
     fake.onFrame = (connection, frame) => {
       if (connection.hello?.purpose !== Purpose.bulk || !first) return welcome(connection, frame)
       first = false
-      answer(fake, connection, frame.correlation)
+      respond(fake, connection, frame.correlation)
     }
     return fake
   }))
   a.knowAddresses(...fakes.map(({ address }) => address))
   await until(() => a.count(metrics.peerLinks) === 2 * fakes.length)
-  t.same(fakes.map(fake => fake.of(Purpose.bulk).length), answers.map(() => 2))
+  t.same(fakes.map(fake => fake.of(Purpose.bulk).length), responses.map(() => 2))
   t.equal(a.said(/cannot be reached/).length, fakes.length)
   t.same(a.crashes, [])
 })

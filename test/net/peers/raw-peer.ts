@@ -9,7 +9,7 @@ import {
   helloFrame,
   Purpose,
   readHeader,
-  readRefused,
+  readRejection,
   readWelcome
 } from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
@@ -75,17 +75,17 @@ export class RawPeer {
   }
 
   /** What a refusal says, once the connection is closed; undefined: it was closed without a word. */
-  async refusal (): Promise<{ code: number, reason: string } | undefined> {
+  async rejection (): Promise<{ code: number, reason: string } | undefined> {
     await this.until(() => this.closed)
     const frame = this.frames.at(-1)
-    return frame?.key === FrameKey.refused ? readRefused(new Reader(frame.body)) : undefined
+    return frame?.key === FrameKey.rejected ? readRejection(new Reader(frame.body)) : undefined
   }
 
   /** Says hello as a peer that the broker may or may not know, and returns once it was welcomed. */
   async greet (to: Broker, changes: Partial<Hello> = {}): Promise<this> {
     this.write(helloFrame(hello(to, changes)))
     const { key, body } = await this.frame()
-    if (key !== FrameKey.welcome) throw new Error(`not welcomed: ${readRefused(new Reader(body)).reason}`)
+    if (key !== FrameKey.welcome) throw new Error(`not welcomed: ${readRejection(new Reader(body)).reason}`)
     if (readWelcome(new Reader(body)).member !== to.member) throw new Error('welcomed by somebody else')
     return this
   }

@@ -93,10 +93,10 @@ t.test('a broker that stops is down before half a second is over, and up with it
 
 t.test('a broker that ends every two seconds is down as soon each time', async t => {
   const { scheduler, a, b } = await setUp(t)
-  for (let life = 1; life <= 6; life++) {
+  for (let incarnation = 1; incarnation <= 6; incarnation++) {
     await b.stop()
     await scheduler.advance(150)
-    t.equal(statuses(a).at(-1), '2 down', `life ${life}`)
+    t.equal(statuses(a).at(-1), '2 down', `life ${incarnation}`)
     await b.restart(5)
     b.know(a)
     await scheduler.advance(2000)

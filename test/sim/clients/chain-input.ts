@@ -12,7 +12,7 @@ import { Coordinator, CoordinatorKey } from './coordinator.ts'
 import { readBatches, type OnBatch } from './fetched.ts'
 import type { Standing } from './group-client.ts'
 import type { GroupMember } from './group-member.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
 export interface ChainInputOptions {
   readonly client: SimClient
@@ -49,8 +49,8 @@ export function fetchOffsets (
 ): void {
   const request = { requireStable: true, groups: [{ groupId, topics: [{ name: client.topic, partitionIndexes }] }] }
   coordinator.ask(offsetFetch, offsetFetchVersion, () => request, ({ groups }) => groups[0]!.errorCode, response => {
-    const answer = response?.groups[0]
-    const rows = answer?.errorCode === ErrorCode.NONE ? answer.topics[0]!.partitions : []
+    const reply = response?.groups[0]
+    const rows = reply?.errorCode === ErrorCode.NONE ? reply.topics[0]!.partitions : []
     client.world.note(
       'fetched',
       0,
@@ -131,9 +131,9 @@ export class ChainInput {
       }]
     }
     client.call(leader, fetch, fetchVersion, request, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => done(undefined))
-      const { values, next } = readBatches(client, partition, from, answer, onBatch)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode !== ErrorCode.NONE) return client.refresh(() => done(undefined))
+      const { values, next } = readBatches(client, partition, from, reply, onBatch)
       done(
         next === from
           ? undefined
@@ -155,7 +155,7 @@ export class ChainInput {
       name: client.topic,
       partitions: [{ index: partition, committedOffset: nextOffset, committedMetadata: '' }]
     }]
-    const errorOf = ({ topics }: NonNullable<Answer<typeof txnOffsetCommit>>): number =>
+    const errorOf = ({ topics }: NonNullable<Response<typeof txnOffsetCommit>>): number =>
       topics[0]!.partitions[0]!.errorCode
     this.#coordinator.ask(
       txnOffsetCommit,

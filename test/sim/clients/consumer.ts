@@ -30,9 +30,9 @@ export interface ConsumerOptions {
 
 const fetchVersion = 12
 const listVersion = 7
-const patienceMs = 3000
+const timeoutMs = 3000
 
-type PartitionAnswer = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]
+type PartitionResponse = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]
 
 export class Consumer {
   readonly #options: ConsumerOptions
@@ -73,21 +73,21 @@ export class Consumer {
     const { partitions, pauseMs } = this.#options
     const client = this.#client
     const partition = partitions[client.below(partitions.length)]!
-    const chance = client.chance.next()
+    const random = client.random.next()
     const again = (): void => {
-      client.later(pauseMs * 2 * client.chance.next(), () => this.#next())
+      client.later(pauseMs * 2 * client.random.next(), () => this.#next())
     }
-    if (chance < 0.02) this.#assign(partition, client.below(this.#positions[partition]! + 1))
+    if (random < 0.02) this.#assign(partition, client.below(this.#positions[partition]! + 1))
     const server = this.#serverOf(partition)
     if (server === undefined) return client.refresh(again)
-    if (chance > 0.95) this.#askEnd(server, partition, again)
+    if (random > 0.95) this.#askEnd(server, partition, again)
     else this.#fetch(server, partition, again)
   }
 
   #serverOf (partition: number): Server | undefined {
     const client = this.#client
     const replicas = client.replicasOf(partition)
-    if (this.#options.followers && replicas.length > 0 && client.chance.next() < 0.3) {
+    if (this.#options.followers && replicas.length > 0 && client.random.next() < 0.3) {
       return replicas[client.below(replicas.length)]
     }
     return client.leaderOf(partition)
@@ -113,14 +113,14 @@ export class Consumer {
         partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax, currentLeaderEpoch: term }]
       }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      ledger.count(answer === undefined ? 'unknown' : answer.errorCode === 0 ? 'ok' : 'failed')
-      if (answer?.errorCode === ErrorCode.NONE) {
-        this.#take(partition, from, startMs, answer)
-        if (isolationLevel === 1) this.#tellStableEnd(partition, from, term, answer)
+      const reply = response?.topics[0]?.partitions[0]
+      ledger.count(reply === undefined ? 'unknown' : reply.errorCode === 0 ? 'ok' : 'failed')
+      if (reply?.errorCode === ErrorCode.NONE) {
+        this.#take(partition, from, startMs, reply)
+        if (isolationLevel === 1) this.#tellLastStableOffset(partition, from, term, reply)
         return again()
       }
-      if (answer?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      if (reply?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
         ledger.outOfRange(`${client.name} at ${from} of partition ${partition}`, {
           topicId: client.topicId,
           partition,
@@ -128,12 +128,12 @@ export class Consumer {
         })
       }
       client.refresh(again)
-    }, patienceMs + maxWaitMs)
+    }, timeoutMs + maxWaitMs)
   }
 
-  #take (partition: number, from: number, startMs: number, answer: PartitionAnswer): void {
+  #take (partition: number, from: number, startMs: number, response: PartitionResponse): void {
     const { ledger, keys, onBatch } = this.#options
-    const { offsets, values, next } = readBatches(this.#client, partition, from, answer, onBatch)
+    const { offsets, values, next } = readBatches(this.#client, partition, from, response, onBatch)
     if (next === from) return
     this.#positions[partition] = next
     ledger.poll({
@@ -146,24 +146,29 @@ export class Consumer {
     })
   }
 
-  #tellStableEnd (
+  #tellLastStableOffset (
     partition: number,
     from: number,
     term: number,
-    { lastStableOffset: stableEnd }: PartitionAnswer
+    { lastStableOffset }: PartitionResponse
   ): void {
     const client = this.#client
     const next = this.#positions[partition]!
     // A deposed leader may be behind its reader: then it gives nothing.
-    if (next > from && next > stableEnd) {
+    if (next > from && next > lastStableOffset) {
       client.world.violate(
         'ReadsBelowHighWatermarkStable',
-        `${client.name} got offset ${next - 1} of partition ${partition} with a stable end of ${stableEnd}`
+        `${client.name} got offset ${next - 1} of partition ${partition} with a stable end of ${lastStableOffset}`
       )
     }
     if (term >= 0) {
       this.#options.tell?.(invariant =>
-        invariant.stableEndSeen?.({ reader: client.name, place: `${client.topic}/${partition}`, term, stableEnd })
+        invariant.lastStableOffsetSeen?.({
+          reader: client.name,
+          place: `${client.topic}/${partition}`,
+          term,
+          lastStableOffset
+        })
       )
     }
   }
@@ -179,17 +184,17 @@ export class Consumer {
         partitions: [{ index: partition, timestamp: -1, currentLeaderEpoch: this.#epochOf(server, partition) }]
       }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      ledger.count(answer === undefined ? 'unknown' : answer.errorCode === 0 ? 'ok' : 'failed')
-      if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(again)
+      const reply = response?.topics[0]?.partitions[0]
+      ledger.count(reply === undefined ? 'unknown' : reply.errorCode === 0 ? 'ok' : 'failed')
+      if (reply?.errorCode !== ErrorCode.NONE) return client.refresh(again)
       ledger.end({
         process: this.#process,
         key: keys[partition]!,
         start: startMs,
         end: client.world.nowMs,
-        offset: answer.offset
+        offset: reply.offset
       })
       again()
-    }, patienceMs)
+    }, timeoutMs)
   }
 }

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import type { Server } from '../client-network.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
 export const CoordinatorKey = { group: 0, transaction: 1 } as const
 
@@ -37,21 +37,21 @@ export class Coordinator {
     api: A,
     version: number,
     request: () => RequestToWrite<A>,
-    errorOf: (response: NonNullable<Answer<A>>) => number,
-    done: (response: Answer<A>) => void,
-    patienceMs = requestMs
+    errorOf: (response: NonNullable<Response<A>>) => number,
+    done: (response: Response<A>) => void,
+    timeoutMs = requestMs
   ): void {
     const server = this.#server
-    if (server === undefined) return this.#find(() => this.ask(api, version, request, errorOf, done, patienceMs))
-    const isLate = this.#client.chance.next() < this.#lateShare
-    if (isLate) this.#client.holdUp(server, lateMsMax * this.#client.chance.next())
+    if (server === undefined) return this.#find(() => this.ask(api, version, request, errorOf, done, timeoutMs))
+    const isLate = this.#client.random.next() < this.#lateShare
+    if (isLate) this.#client.holdUp(server, lateMsMax * this.#client.random.next())
     this.#client.call(server, api, version, request(), response => {
       const errorCode = response === undefined ? ErrorCode.NOT_COORDINATOR : errorOf(response)
       if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
         this.#server = undefined
       }
       done(response)
-    }, isLate ? givenUpMs : patienceMs)
+    }, isLate ? givenUpMs : timeoutMs)
   }
 
   #find (done: () => void): void {

@@ -13,7 +13,7 @@ import { beginningMs } from './delayed-producer.ts'
 import type { Ledger } from './ledger.ts'
 import type { SimClient } from './sim-client.ts'
 
-export interface DelayedAskerOptions {
+export interface DelayedOperatorOptions {
   readonly client: SimClient
   readonly ledger: Ledger
   readonly messages: DelayedMessages
@@ -25,17 +25,17 @@ export interface DelayedAskerOptions {
 
 type Said = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]
 
-const askedMax = 3
+const requestedMax = 3
 /** Clients ask about what is new, mostly. */
 const newest = 30
 
-export class DelayedAsker {
-  readonly #options: DelayedAskerOptions
+export class DelayedOperator {
+  readonly #options: DelayedOperatorOptions
   readonly #client: SimClient
   #stopped = false
   isIdle = true
 
-  constructor (options: DelayedAskerOptions) {
+  constructor (options: DelayedOperatorOptions) {
     this.#options = options
     this.#client = options.client
   }
@@ -51,7 +51,7 @@ export class DelayedAsker {
   #later (): void {
     const client = this.#client
     this.isIdle = true
-    if (!this.#stopped) client.later(this.#options.pauseMs * 2 * client.chance.next(), () => this.#next())
+    if (!this.#stopped) client.later(this.#options.pauseMs * 2 * client.random.next(), () => this.#next())
   }
 
   #next (): void {
@@ -63,14 +63,16 @@ export class DelayedAsker {
     if (this.#stopped) return
     if (known.length === 0 || leader === undefined) return client.refresh(() => this.#later())
     this.isIdle = false
-    const asked = Array.from({ length: 1 + client.below(askedMax) }, () => known[client.below(known.length)]!)
-    const names = asked.map(({ offset, ownId }) => ownId !== '' && client.chance.next() < 0.5 ? { ownId } : { offset })
+    const requested = Array.from({ length: 1 + client.below(requestedMax) }, () => known[client.below(known.length)]!)
+    const names = requested.map(({ offset, ownId }) =>
+      ownId !== '' && client.random.next() < 0.5 ? { ownId } : { offset }
+    )
     const sentMs = client.world.nowMs
     const kind = client.below(10)
     const done = (
-      answer: { readonly topics: ReadonlyArray<{ readonly partitions: readonly Said[] }> } | undefined
+      response: { readonly topics: ReadonlyArray<{ readonly partitions: readonly Said[] }> } | undefined
     ): void => {
-      this.#answered(partition, asked, answer?.topics[0]?.partitions[0], sentMs, kind === 4 || kind === 5)
+      this.#onResponse(partition, requested, response?.topics[0]?.partitions[0], sentMs, kind === 4 || kind === 5)
     }
     const topics = <T>(
       rows: readonly T[]
@@ -91,21 +93,21 @@ export class DelayedAsker {
     }
   }
 
-  #answered (
+  #onResponse (
     partition: number,
-    asked: readonly DelayedMessage[],
-    answer: Said | undefined,
+    requested: readonly DelayedMessage[],
+    response: Said | undefined,
     sentMs: number,
     cancels: boolean
   ): void {
     const client = this.#client
     const { ledger, messages, tell } = this.#options
-    ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
-    if (answer?.errorCode !== ErrorCode.NONE) {
-      if (cancels) { for (const message of asked) this.#mayBeCancelled(partition, message) }
+    ledger.count(response === undefined ? 'unknown' : response.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
+    if (response?.errorCode !== ErrorCode.NONE) {
+      if (cancels) { for (const message of requested) this.#mayBeCancelled(partition, message) }
       return client.refresh(() => this.#later())
     }
-    for (const { errorCode, offset, state } of answer.messages) {
+    for (const { errorCode, offset, state } of response.messages) {
       const message = messages.at(partition, offset)
       client.world.note(
         'state',
@@ -117,7 +119,7 @@ export class DelayedAsker {
       )
       if (message === undefined) {
         if (cancels && (state === PendingStatus.cancelled || errorCode !== ErrorCode.NONE)) {
-          this.#tookOwnId(partition, asked)
+          this.#tookOwnId(partition, requested)
         }
         continue
       }
@@ -126,13 +128,13 @@ export class DelayedAsker {
         continue
       }
       // By an own id that belongs to nobody: it was free, which says nothing of whom it belonged to.
-      if (state === PendingStatus.unknown && !asked.some(one => one === message)) continue
+      if (state === PendingStatus.unknown && !requested.some(one => one === message)) continue
       tell(invariant =>
-        invariant.delayedAnswered?.({
+        invariant.delayedResponse?.({
           message,
           state: state as PendingStatus,
           sentMs,
-          answeredMs: client.world.nowMs,
+          respondedMs: client.world.nowMs,
           mayBeForgotten: messages.mayForget(partition)
         })
       )
@@ -141,11 +143,11 @@ export class DelayedAsker {
   }
 
   /** What was cancelled is a message whose producer was not told its offset yet, and which has the own id of one that was asked for. */
-  #tookOwnId (partition: number, asked: readonly DelayedMessage[]): void {
+  #tookOwnId (partition: number, requested: readonly DelayedMessage[]): void {
     const { messages, tell } = this.#options
     const place = messages.placeOf(partition)
     for (const message of messages.all) {
-      const isNamed = message.ownId !== '' && asked.some(({ ownId }) => ownId === message.ownId)
+      const isNamed = message.ownId !== '' && requested.some(({ ownId }) => ownId === message.ownId)
       if (isNamed && message.place === place && message.offset === -1) {
         tell(invariant => invariant.delayedCancels?.(message))
       }
@@ -153,11 +155,14 @@ export class DelayedAsker {
   }
 
   /** It was named by its own id, perhaps, which may be another one's by now. */
-  #mayBeCancelled (partition: number, asked: DelayedMessage): void {
+  #mayBeCancelled (partition: number, requested: DelayedMessage): void {
     const { messages, tell } = this.#options
     const place = messages.placeOf(partition)
     for (const message of messages.all) {
-      if (message === asked || (asked.ownId !== '' && message.place === place && message.ownId === asked.ownId)) {
+      if (
+        message === requested ||
+        (requested.ownId !== '' && message.place === place && message.ownId === requested.ownId)
+      ) {
         tell(invariant => invariant.delayedCancels?.(message))
       }
     }

@@ -8,7 +8,7 @@ import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../src/record/records.ts'
-import type { DelayedMessage, PutAnswer } from '../delayed-told.ts'
+import type { DelayedMessage, PutResponse } from '../delayed-told.ts'
 import type { Invariant } from '../invariant.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { Ledger } from './ledger.ts'
@@ -82,7 +82,7 @@ export class DelayedProducer {
     this.#stopped = true
   }
 
-  get underWay (): number {
+  get inFlight (): number {
     return this.#lane.length
   }
 
@@ -109,7 +109,7 @@ export class DelayedProducer {
       this.#lane.push(this.#makeBatch())
       this.#pump()
     }
-    client.later(this.#options.pauseMs * 2 * client.chance.next(), () => this.#next(run))
+    client.later(this.#options.pauseMs * 2 * client.random.next(), () => this.#next(run))
   }
 
   #makeBatch (): Batch {
@@ -117,7 +117,7 @@ export class DelayedProducer {
     const count = 1 + client.below(recordsMax)
     // Most batches are all of one kind.
     const delayed = [0, 0.5, 1, 1][client.below(4)]!
-    const made = Array.from({ length: count }, () => this.#makeMessage(client.chance.next() < delayed))
+    const made = Array.from({ length: count }, () => this.#makeMessage(client.random.next() < delayed))
     const codec = codecs[client.below(codecs.length)]!
     const sequence = this.#id < 0 ? -1 : this.#sequence
     if (sequence >= 0) this.#sequence += count
@@ -144,7 +144,7 @@ export class DelayedProducer {
     const client = this.#client
     const { messages, partition } = this.#options
     const number = messages.all.length
-    const kind = client.chance.next()
+    const kind = client.random.next()
     const ownId = !isDelayed || kind < 0.6 ? '' : kind < 0.9 ? `own ${number}` : `shared ${client.below(sharedIds)}`
     const message = messages.add(partition, { isDelayed, ownId })
     const headers = [
@@ -190,9 +190,9 @@ export class DelayedProducer {
         timeoutMs,
         topics: [{ name: client.topic, partitions: [{ index: partition, records: batch.bytes }] }]
       }, response => {
-        const answer = response?.topics[0]?.partitions[0]
+        const reply = response?.topics[0]?.partitions[0]
         if (this.#lane.includes(batch)) {
-          this.#answered(batch, answer?.errorCode, answer?.baseOffset ?? -1, leader.number)
+          this.#onResponse(batch, reply?.errorCode, reply?.baseOffset ?? -1, leader.number)
         }
       })
     }
@@ -207,7 +207,7 @@ export class DelayedProducer {
     })
   }
 
-  #answered (batch: Batch, errorCode: number | undefined, baseOffset: number, broker: number): void {
+  #onResponse (batch: Batch, errorCode: number | undefined, baseOffset: number, broker: number): void {
     const client = this.#client
     const { ledger, partition, idempotent } = this.#options
     client.world.note(
@@ -268,15 +268,15 @@ export class DelayedProducer {
       messages.stored(partition, message, baseOffset === -1 ? -1 : baseOffset + i, client.world.nowMs)
     }
     if (baseOffset !== -1 && idempotent) {
-      const answer: PutAnswer = {
+      const response: PutResponse = {
         place: messages.placeOf(partition),
         producerId: this.#id,
         baseSequence: batch.sequence,
         baseOffset
       }
-      tell(invariant => invariant.putAnswered?.(answer))
+      tell(invariant => invariant.putResponse?.(response))
     }
-    if (idempotent && !batch.isRepeated && client.chance.next() < 0.1) {
+    if (idempotent && !batch.isRepeated && client.random.next() < 0.1) {
       batch.isRepeated = true
       batch.isSent = false
       return this.#pump()

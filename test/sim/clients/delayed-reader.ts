@@ -12,7 +12,7 @@ import type { HalfMessage } from '../delayed-told.ts'
 import type { Invariant } from '../invariant.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import { beginningMs } from './delayed-producer.ts'
-import { readTexts, type OnBatch, type PartitionAnswer } from './fetched.ts'
+import { readTexts, type OnBatch, type PartitionResponse } from './fetched.ts'
 import { textOfHalf } from './half-messages.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -73,7 +73,7 @@ export class DelayedReader {
     const { partition, pauseMs } = this.#options
     if (this.#position >= this.#end) return this.#tellAll()
     const again = (): void => {
-      client.later(pauseMs * 2 * client.chance.next(), () => this.#read())
+      client.later(pauseMs * 2 * client.random.next(), () => this.#read())
     }
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(again)
@@ -86,13 +86,13 @@ export class DelayedReader {
         partitions: [{ index: partition, fetchOffset: this.#position, partitionMaxBytes: bytesMax }]
       }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#catchUp(leader, again)
-      if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(again)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#catchUp(leader, again)
+      if (reply?.errorCode !== ErrorCode.NONE) return client.refresh(again)
       const from = this.#position
-      this.#take(answer)
+      this.#take(reply)
       if (this.#position === from) again()
-      else if (client.chance.next() < deletesShare) this.#delete(leader)
+      else if (client.random.next() < deletesShare) this.#delete(leader)
       else this.#read()
     })
   }
@@ -121,9 +121,9 @@ export class DelayedReader {
     client.call(leader, deleteRecords, deleteVersion, request, () => this.#read())
   }
 
-  #take (answer: PartitionAnswer): void {
+  #take (response: PartitionResponse): void {
     const { partition, onBatch } = this.#options
-    const { texts, next } = readTexts(this.#client, partition, this.#position, answer, onBatch)
+    const { texts, next } = readTexts(this.#client, partition, this.#position, response, onBatch)
     this.#position = next
     for (const text of texts) {
       const name = text.split(' ', 1)[0]!
@@ -143,21 +143,21 @@ export class DelayedReader {
       limit: pageMessages,
       topics: [{ name: client.topic, partitions: [{ index: partition, afterOffset }] }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
+      const reply = response?.topics[0]?.partitions[0]
       client.world.note(
         'listed',
         leader.number,
         () =>
-          `${client.name}: ${answer?.messages.length} of ${answer?.pending} from ${fromMs}, the next one is due at ${answer?.nextDueMs}: ${
-            answer?.errorCode ?? 'no answer'
+          `${client.name}: ${reply?.messages.length} of ${reply?.pending} from ${fromMs}, the next one is due at ${reply?.nextDueMs}: ${
+            reply?.errorCode ?? 'no answer'
           }`
       )
       if (
-        answer?.errorCode !== ErrorCode.NONE ||
-        (answer.nextDueMs !== -1 && answer.nextDueMs < beginningMs + client.world.nowMs)
+        reply?.errorCode !== ErrorCode.NONE ||
+        (reply.nextDueMs !== -1 && reply.nextDueMs < beginningMs + client.world.nowMs)
       ) return again()
-      for (const { offset } of answer.messages) this.#listed.add(offset)
-      const last = answer.messages.at(-1)
+      for (const { offset } of reply.messages) this.#listed.add(offset)
+      const last = reply.messages.at(-1)
       if (last === undefined) this.#findEnd()
       else this.#list(last.dueMs, last.offset)
     })
@@ -181,8 +181,8 @@ export class DelayedReader {
     client.call(leader, listOffsets, listVersion, {
       topics: [{ name: client.topic, partitions: [{ index: this.#options.partition, timestamp }] }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      done(answer?.errorCode === ErrorCode.NONE ? answer.offset : undefined)
+      const reply = response?.topics[0]?.partitions[0]
+      done(reply?.errorCode === ErrorCode.NONE ? reply.offset : undefined)
     })
   }
 

@@ -1,7 +1,7 @@
 /** A topic with delayed and half messages in one cluster, and all its clients. */
 import type { Invariant } from '../invariant.ts'
 import type { DelaysShape } from '../swarm.ts'
-import { DelayedAsker } from './delayed-asker.ts'
+import { DelayedOperator } from './delayed-asker.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 import { DelayedProducer } from './delayed-producer.ts'
 import { DelayedReader } from './delayed-reader.ts'
@@ -22,12 +22,12 @@ export interface DelaysOptions {
 
 export class Delays {
   readonly #producers: readonly DelayedProducer[]
-  readonly #askers: readonly DelayedAsker[]
+  readonly #requesters: readonly DelayedOperator[]
   readonly #halves: readonly HalfMessages[]
   readonly #readers: readonly DelayedReader[]
 
   constructor (
-    { shape: { partitions, producers, askers, pauseMs, retention }, name, client, ...others }: DelaysOptions
+    { shape: { partitions, producers, requesters, pauseMs, retention }, name, client, ...others }: DelaysOptions
   ) {
     const messages = new DelayedMessages(name, partitions, retention !== undefined)
     this.#producers = producers.map((idempotent, i) =>
@@ -40,9 +40,9 @@ export class Delays {
         pauseMs
       })
     )
-    this.#askers = Array.from(
-      { length: askers },
-      (_, i) => new DelayedAsker({ ...others, client: client(`asker-${i}`), messages, partitions, pauseMs })
+    this.#requesters = Array.from(
+      { length: requesters },
+      (_, i) => new DelayedOperator({ ...others, client: client(`asker-${i}`), messages, partitions, pauseMs })
     )
     this.#halves = Array.from({ length: partitions }, (_, partition) => new HalfMessages({
       ...others,
@@ -65,7 +65,7 @@ export class Delays {
   }
 
   start (): void {
-    for (const one of [...this.#producers, ...this.#askers, ...this.#halves, ...this.#readers]) one.start()
+    for (const one of [...this.#producers, ...this.#requesters, ...this.#halves, ...this.#readers]) one.start()
   }
 
   /** All faults are over. */
@@ -79,12 +79,12 @@ export class Delays {
   }
 
   stop (): void {
-    for (const one of [...this.#producers, ...this.#askers, ...this.#halves]) one.stop()
+    for (const one of [...this.#producers, ...this.#requesters, ...this.#halves]) one.stop()
   }
 
   get isIdle (): boolean {
-    return this.#producers.every(({ underWay }) => underWay === 0) &&
-      [...this.#askers, ...this.#halves].every(({ isIdle }) => isIdle)
+    return this.#producers.every(({ inFlight }) => inFlight === 0) &&
+      [...this.#requesters, ...this.#halves].every(({ isIdle }) => isIdle)
   }
 
   readAll (): void {

@@ -22,7 +22,7 @@ import type { SimClient } from './sim-client.ts'
 /** Told of each batch that a client was given. */
 export type OnBatch = (topicId: string, partition: number, baseOffset: number, crc: number) => void
 
-export type PartitionAnswer = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]
+export type PartitionResponse = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]
 
 export interface Fetched {
   readonly offsets: readonly number[]
@@ -39,10 +39,10 @@ export function readBatches (
   client: SimClient,
   partition: number,
   from: number,
-  answer: PartitionAnswer,
+  response: PartitionResponse,
   onBatch: OnBatch
 ): Fetched {
-  const { offsets, texts, next } = readTexts(client, partition, from, answer, onBatch)
+  const { offsets, texts, next } = readTexts(client, partition, from, response, onBatch)
   return { offsets, values: texts.map(valueIn), next }
 }
 
@@ -51,7 +51,7 @@ export function readTexts (
   client: SimClient,
   partition: number,
   from: number,
-  { records, highWatermark }: PartitionAnswer,
+  { records, highWatermark }: PartitionResponse,
   onBatch: OnBatch
 ): { readonly offsets: readonly number[], readonly texts: readonly string[], readonly next: number } {
   const bytes = records ?? nothing

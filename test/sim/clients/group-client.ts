@@ -6,7 +6,7 @@ import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import type { Commit } from '../group-told.ts'
 import type { Invariant } from '../invariant.ts'
 import { Coordinator, CoordinatorKey } from './coordinator.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
 export interface GroupClientOptions {
   readonly client: SimClient
@@ -49,11 +49,11 @@ export class GroupClient {
     api: A,
     version: number,
     request: () => RequestToWrite<A>,
-    errorOf: (response: NonNullable<Answer<A>>) => number,
-    done: (response: Answer<A>) => void,
-    patienceMs?: number
+    errorOf: (response: NonNullable<Response<A>>) => number,
+    done: (response: Response<A>) => void,
+    timeoutMs?: number
   ): void {
-    this.#coordinator.ask(api, version, request, errorOf, done, patienceMs)
+    this.#coordinator.ask(api, version, request, errorOf, done, timeoutMs)
   }
 
   /** `done` is told what the coordinator said; undefined: nobody knows what became of it. */
@@ -75,7 +75,7 @@ export class GroupClient {
           generation,
           sentMs: client.world.nowMs,
           countsFromMs: Infinity,
-          refused: false
+          rejected: false
         }))
         for (const commit of commits) this.tell(invariant => invariant.commits?.(commit))
         const rows = commits.map(({ partition, offset }) => ({
@@ -93,14 +93,14 @@ export class GroupClient {
       ({ topics }) => topics[0]!.partitions[0]!.errorCode,
       response => {
         for (const [at, commit] of commits.entries()) {
-          this.#answered(commit, response?.topics[0]?.partitions[at]?.errorCode)
+          this.#onResponse(commit, response?.topics[0]?.partitions[at]?.errorCode)
         }
         done(response?.topics[0]?.partitions[0]?.errorCode)
       }
     )
   }
 
-  #answered (commit: Commit, errorCode: number | undefined): void {
+  #onResponse (commit: Commit, errorCode: number | undefined): void {
     const { client } = this
     client.world.note(
       'commit',
@@ -113,7 +113,7 @@ export class GroupClient {
     if (errorCode === ErrorCode.NONE) {
       commit.countsFromMs = Math.min(commit.countsFromMs, client.world.nowMs)
       this.tell(invariant => invariant.committed?.(commit))
-    } else if (errorCode !== undefined) commit.refused = isRefusal(errorCode)
+    } else if (errorCode !== undefined) commit.rejected = isRejection(errorCode)
   }
 
   /** `done` is told whether there was an answer. */
@@ -129,12 +129,12 @@ export class GroupClient {
       },
       ({ groups }) => groups[0]!.errorCode,
       response => {
-        const answer = response?.groups[0]
-        if (answer?.errorCode !== ErrorCode.NONE) return done(false)
-        for (const { index: partition, committedOffset: offset } of answer.topics[0]!.partitions) {
+        const reply = response?.groups[0]
+        if (reply?.errorCode !== ErrorCode.NONE) return done(false)
+        for (const { index: partition, committedOffset: offset } of reply.topics[0]!.partitions) {
           client.world.note('fetched', 0, () => `${client.name}: ${offset} of ${group}/${partition}`)
           this.tell(invariant =>
-            invariant.offsetFetched?.({ group, partition, offset, sentMs, answeredMs: client.world.nowMs })
+            invariant.offsetFetched?.({ group, partition, offset, sentMs, respondedMs: client.world.nowMs })
           )
         }
         done(true)
@@ -144,7 +144,7 @@ export class GroupClient {
 }
 
 /** The coordinator has looked at the commit and does not want it. All other errors leave open what became of it. */
-function isRefusal (errorCode: number): boolean {
+function isRejection (errorCode: number): boolean {
   return errorCode === ErrorCode.ILLEGAL_GENERATION || errorCode === ErrorCode.UNKNOWN_MEMBER_ID ||
     errorCode === ErrorCode.REBALANCE_IN_PROGRESS
 }

@@ -8,7 +8,7 @@ import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
 import { GroupClient, noMember, type GroupClientOptions, type Standing } from './group-client.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
 export interface GroupMemberOptions extends GroupClientOptions {
   /** Of the topic that the group reads. */
@@ -67,7 +67,7 @@ export class GroupMember {
   }
 
   start (): void {
-    this.#client.later(this.#options.pauseMs * 2 * this.#client.chance.next(), () => this.#join())
+    this.#client.later(this.#options.pauseMs * 2 * this.#client.random.next(), () => this.#join())
   }
 
   /** From now on it stays. */
@@ -106,11 +106,11 @@ export class GroupMember {
     )
   }
 
-  #joined (response: Answer<typeof joinGroup>): void {
+  #joined (response: Response<typeof joinGroup>): void {
     if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
       this.#standing = { generation: -1, memberId: response.memberId }
     }
-    if (response?.errorCode !== ErrorCode.NONE) return this.#refused(response?.errorCode)
+    if (response?.errorCode !== ErrorCode.NONE) return this.#rejected(response?.errorCode)
     const { generationId: generation, memberId, leader } = response
     const members = response.members.map(({ memberId }) => memberId)
     const { world, name } = this.#client
@@ -124,7 +124,7 @@ export class GroupMember {
         }`
     )
     this.#group.tell(invariant =>
-      invariant.joined?.({ group, generation, memberId, leader, members, answeredMs: world.nowMs })
+      invariant.joined?.({ group, generation, memberId, leader, members, respondedMs: world.nowMs })
     )
     const before = this.#standing
     const owned = this.#partitions
@@ -133,7 +133,7 @@ export class GroupMember {
     this.generations++
     // What was still to be sent for the partitions that it had comes late now.
     if (
-      this.#options.isMute !== true && before.generation >= 0 && owned.length > 0 && this.#client.chance.next() < 0.5
+      this.#options.isMute !== true && before.generation >= 0 && owned.length > 0 && this.#client.random.next() < 0.5
     ) this.#group.commit(before, owned, () => this.#sync(members))
     else this.#sync(members)
   }
@@ -154,7 +154,7 @@ export class GroupMember {
       }),
       ({ errorCode }) => errorCode,
       response => {
-        if (response?.errorCode !== ErrorCode.NONE) return this.#refused(response?.errorCode)
+        if (response?.errorCode !== ErrorCode.NONE) return this.#rejected(response?.errorCode)
         this.#partitions = [...response.assignment]
         this.#client.world.note(
           'assigned',
@@ -184,17 +184,17 @@ export class GroupMember {
   // ---- in a generation
 
   #next (): void {
-    this.#later(() => this.#work(), this.#options.pauseMs * 2 * this.#client.chance.next())
+    this.#later(() => this.#work(), this.#options.pauseMs * 2 * this.#client.random.next())
   }
 
   #work (): void {
-    const { chance } = this.#client
-    const kind = chance.next()
+    const { random } = this.#client
+    const kind = random.next()
     if (!this.#isCalm && kind < (this.#options.restless ? restlessShare : 0.02)) this.#leave()
     // Its session ends without it, and another one comes in its place.
-    else if (!this.#isCalm && kind < 0.04) this.#later(() => this.#begin(), sessionTimeoutMs * chance.next())
+    else if (!this.#isCalm && kind < 0.04) this.#later(() => this.#begin(), sessionTimeoutMs * random.next())
     else if (this.#options.isMute === true) this.#heartbeat()
-    else if (!this.#isCalm && kind < 0.06) this.#later(() => this.#commit(), sessionTimeoutMs * 2 * chance.next())
+    else if (!this.#isCalm && kind < 0.06) this.#later(() => this.#commit(), sessionTimeoutMs * 2 * random.next())
     else if (kind < 0.2) this.#group.fetch(this.#allPartitions, () => this.#heartbeat())
     else if (kind < 0.5 || this.#partitions.length === 0) this.#heartbeat()
     else this.#commit()
@@ -225,7 +225,7 @@ export class GroupMember {
       this.isSettled = this.#isCalm
       return this.#next()
     }
-    if (isFromOld(errorCode)) return this.#refused(errorCode)
+    if (isFromOld(errorCode)) return this.#rejected(errorCode)
     // Its coordinator is not there, or does not know yet: it goes on as the member that it is.
     this.#later(() => this.#heartbeat())
   }
@@ -249,7 +249,7 @@ export class GroupMember {
   }
 
   /** Joins again: as the same member, if it still is one. */
-  #refused (errorCode: number | undefined): void {
+  #rejected (errorCode: number | undefined): void {
     this.isSettled = false
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) this.#standing = { ...this.#standing, memberId: '' }
     if (!isExpected(errorCode)) {

@@ -92,10 +92,10 @@ export class Groups {
   /** Of a group that has members it is refused. */
   #commit (outsider: GroupClient): void {
     const { client } = outsider
-    client.later(this.#pauseMs * 4 * client.chance.next(), () => {
+    client.later(this.#pauseMs * 4 * client.random.next(), () => {
       if (this.#stopped) return
       const again = (): void => this.#commit(outsider)
-      if (client.chance.next() < 0.3) outsider.fetch(this.#partitions, again)
+      if (client.random.next() < 0.3) outsider.fetch(this.#partitions, again)
       else outsider.commit(noMember, [client.below(this.#partitions.length)], again)
     })
   }

@@ -66,12 +66,12 @@ export class HalfMessages {
   #next (): void {
     const client = this.#client
     if (this.#stopped) return
-    if (this.all.length === 0 || client.chance.next() < 0.4) this.#prepare()
+    if (this.all.length === 0 || client.random.next() < 0.4) this.#prepare()
     else {
       const known = this.all.slice(-newest)
       this.#decide(client, Array.from({ length: 1 + client.below(3) }, () => known[client.below(known.length)]!))
     }
-    client.later(this.#options.pauseMs * 2 * client.chance.next(), () => this.#next())
+    client.later(this.#options.pauseMs * 2 * client.random.next(), () => this.#next())
   }
 
   #prepare (): void {
@@ -100,18 +100,18 @@ export class HalfMessages {
       topics: [{ name: client.topic, partitions: [{ index: partition, records: batch }] }]
     }, response => {
       this.#open--
-      const answer = response?.topics[0]?.partitions[0]
+      const reply = response?.topics[0]?.partitions[0]
       client.world.note(
         'prepared',
         leader.number,
         () =>
           `${client.name}: ${
             made.map(({ number }) => number).join(' ')
-          } at ${answer?.baseOffset} of ${client.topic}/${partition}: ${answer?.errorCode ?? 'no answer'}`
+          } at ${reply?.baseOffset} of ${client.topic}/${partition}: ${reply?.errorCode ?? 'no answer'}`
       )
-      ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
-      if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
-      for (const [i, half] of made.entries()) half.offset = answer.baseOffset + i
+      ledger.count(reply === undefined ? 'unknown' : reply.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
+      if (reply?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
+      for (const [i, half] of made.entries()) half.offset = reply.baseOffset + i
     })
   }
 
@@ -119,19 +119,19 @@ export class HalfMessages {
     const { partition, ledger, messages, tell } = this.#options
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(() => {})
-    const api = client.chance.next() < 0.6 ? halfCommit : halfRollback
+    const api = client.random.next() < 0.6 ? halfCommit : halfRollback
     const names = halves.map(({ number, offset }) =>
-      offset === -1 || client.chance.next() < 0.3 ? { ownId: `sim/${number}` } : { offset }
+      offset === -1 || client.random.next() < 0.3 ? { ownId: `sim/${number}` } : { offset }
     )
     this.#open++
     client.call(leader, api, 0, {
       topics: [{ name: client.topic, partitions: [{ index: partition, messages: names }] }]
     }, response => {
       this.#open--
-      const answer = response?.topics[0]?.partitions[0]
-      ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
-      if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
-      for (const [i, { errorCode, state, deliveredOffset }] of answer.messages.entries()) {
+      const reply = response?.topics[0]?.partitions[0]
+      ledger.count(reply === undefined ? 'unknown' : reply.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
+      if (reply?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
+      for (const [i, { errorCode, state, deliveredOffset }] of reply.messages.entries()) {
         const half = halves[i]!
         client.world.note(
           'decided',
@@ -169,10 +169,10 @@ export class HalfMessages {
       topics: [{ name: poller.topic, partitions: [{ index: partition }] }]
     }, response => {
       this.#open--
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode !== ErrorCode.NONE) return poller.refresh(again)
-      const checked = answer.messages.map(({ ownId }) => this.all[Number(ownId!.slice('sim/'.length))]!)
-      if (checked.length > 0 && poller.chance.next() < 0.7) this.#decide(poller, checked)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode !== ErrorCode.NONE) return poller.refresh(again)
+      const checked = reply.messages.map(({ ownId }) => this.all[Number(ownId!.slice('sim/'.length))]!)
+      if (checked.length > 0 && poller.random.next() < 0.7) this.#decide(poller, checked)
       again()
     })
   }

@@ -13,7 +13,7 @@ import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-told.ts'
 import type { JobsShape } from '../swarm.ts'
 import type { Ledger } from './ledger.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
 export interface JobsOptions {
   readonly shape: JobsShape
@@ -30,7 +30,7 @@ const ownIds = ['', '', '', 'x', 'y']
 const putMax = 3
 const reserveMax = 3
 const waitMs = 1000
-const patienceMs = 4000
+const timeoutMs = 4000
 const bytesMax = 300
 /** Clocks may be so much too fast. */
 const clockShare = 0.88
@@ -87,20 +87,20 @@ export class Jobs {
   #put (client: SimClient): void {
     if (this.#stopped) return
     const again = (): void => {
-      client.later(this.#options.shape.pauseMs * 2 * client.chance.next(), () => this.#put(client))
+      client.later(this.#options.shape.pauseMs * 2 * client.random.next(), () => this.#put(client))
     }
     const jobs = Array.from({ length: 1 + client.below(putMax) }, () => ({
       tube: tubes[client.below(tubes.length)]!,
       priority: client.below(4),
-      delayMs: client.chance.next() < 0.7 ? 0 : client.below(4000),
+      delayMs: client.random.next() < 0.7 ? 0 : client.below(4000),
       ttrMs: 1000 + client.below(this.#options.shape.ttrMsMax - 1000),
       ownId: ownIds[client.below(ownIds.length)]!,
       body: Buffer.from(`${this.#number++} ${'x'.repeat(client.below(bytesMax))}`)
     }))
-    const askedMs = client.world.nowMs
-    this.#call(client, jobPut, { jobs }, answer => {
-      if (answer?.errorCode === ErrorCode.NONE) {
-        const { ids, known } = answer
+    const requestedMs = client.world.nowMs
+    this.#call(client, jobPut, { jobs }, response => {
+      if (response?.errorCode === ErrorCode.NONE) {
+        const { ids, known } = response
         const { name: place, tell } = this.#options
         this.#taken++
         client.world.note('jobs', 0, () => `${client.name}: put ${ids.join(' ')}; known: ${known.join(' ')}`)
@@ -112,7 +112,7 @@ export class Jobs {
             ownId: `${tube} ${ownId}`,
             id: ids[index]!,
             isKnown: known.includes(index),
-            askedMs,
+            requestedMs,
             atMs: client.world.nowMs
           }
           tell(invariant => invariant.ownJobStored?.(stored))
@@ -125,7 +125,7 @@ export class Jobs {
   #work (client: SimClient, token = 0): void {
     if (this.#stopped) return
     const again = (): void => {
-      client.later(this.#options.shape.pauseMs * client.chance.next(), () => this.#work(client))
+      client.later(this.#options.shape.pauseMs * client.random.next(), () => this.#work(client))
     }
     this.#reserve(
       client,
@@ -135,9 +135,9 @@ export class Jobs {
       (held, token) => {
         // Whoever was not answered may ask again, and gets the same jobs.
         if (held === undefined) {
-          return client.refresh(() => client.chance.next() < 0.7 ? this.#work(client, token) : this.#work(client))
+          return client.refresh(() => client.random.next() < 0.7 ? this.#work(client, token) : this.#work(client))
         }
-        for (const job of held) client.later(3000 * client.chance.next() ** 2, () => this.#decide(client, job))
+        for (const job of held) client.later(3000 * client.random.next() ** 2, () => this.#decide(client, job))
         again()
       }
     )
@@ -154,17 +154,17 @@ export class Jobs {
       })
     } else if (kind === 7) this.#finish(client, held, { to: to.buried })
     else if (kind === 8) {
-      const askedMs = client.world.nowMs
+      const requestedMs = client.world.nowMs
       this.#finish(client, held, { to: to.extended }, isDone => {
         if (isDone !== true) return
-        held.untilMs = Math.max(held.untilMs, askedMs + held.ttrMs)
+        held.untilMs = Math.max(held.untilMs, requestedMs + held.ttrMs)
         client.later(500, () => this.#delete(client, held))
       })
     } // else it says nothing more
   }
 
   #delete (client: SimClient, held: JobHeld, done: () => void = () => {}): void {
-    const askedMs = client.world.nowMs
+    const requestedMs = client.world.nowMs
     this.#finish(client, held, { to: to.deleted }, isDone => {
       this.#options.tell(invariant =>
         invariant.jobDeleted?.({
@@ -172,7 +172,7 @@ export class Jobs {
           id: held.id,
           token: held.token,
           isDone,
-          askedMs,
+          requestedMs,
           atMs: client.world.nowMs
         })
       )
@@ -185,7 +185,7 @@ export class Jobs {
     if (this.#stopped) return
     const first = this.#keepers[0]!
     const tube = tubes[first.below(tubes.length)]!
-    const pauses = first.chance.next() < 0.25
+    const pauses = first.random.next() < 0.25
     let open = this.#keepers.length
     const done = (): void => {
       if (--open === 0) first.later(4 * this.#options.shape.pauseMs, () => this.#keep())
@@ -197,11 +197,11 @@ export class Jobs {
   }
 
   #pause (client: SimClient, tube: string, done: () => void): void {
-    const pauseMs = client.chance.next() < 0.2 ? 0 : 100 * (1 + client.below(20))
-    const askedMs = client.world.nowMs
-    this.#call(client, jobTubes, { tube, pauseMs }, answer => {
-      const isPaused = answer?.errorCode === ErrorCode.NONE && pauseMs > 0
-      if (isPaused) this.#options.tell(invariant => invariant.tubePaused?.({ tube, pauseMs, askedMs }))
+    const pauseMs = client.random.next() < 0.2 ? 0 : 100 * (1 + client.below(20))
+    const requestedMs = client.world.nowMs
+    this.#call(client, jobTubes, { tube, pauseMs }, response => {
+      const isPaused = response?.errorCode === ErrorCode.NONE && pauseMs > 0
+      if (isPaused) this.#options.tell(invariant => invariant.tubePaused?.({ tube, pauseMs, requestedMs }))
       done()
     })
   }
@@ -226,7 +226,7 @@ export class Jobs {
     kick(tubes, () => this.#reserve(client, this.#nextToken(), 100, 100, held => {
       if (held === undefined) return client.refresh(next)
       let open = held.length
-      if (open === 0) return this.#look(next)
+      if (open === 0) return this.#check(next)
       for (const job of held) {
         this.#delete(client, job, () => {
           if (--open === 0) next()
@@ -235,10 +235,10 @@ export class Jobs {
     }))
   }
 
-  #look (next: () => void): void {
-    this.#call(this.#last, jobTubes, {}, answer => {
-      const isEmpty = answer?.errorCode === ErrorCode.NONE &&
-        answer.tubes.every(({ ready, delayed, reserved, buried }) => ready + delayed + reserved + buried === 0)
+  #check (next: () => void): void {
+    this.#call(this.#last, jobTubes, {}, response => {
+      const isEmpty = response?.errorCode === ErrorCode.NONE &&
+        response.tubes.every(({ ready, delayed, reserved, buried }) => ready + delayed + reserved + buried === 0)
       if (!isEmpty) return next()
       this.areDone = true
       this.#options.tell(invariant => invariant.jobsEnded?.({ place: this.#options.name }))
@@ -259,20 +259,20 @@ export class Jobs {
     maxWaitMs: number,
     done: (held: JobHeld[] | undefined, token: number) => void
   ): void {
-    const askedMs = client.world.nowMs
-    this.#call(client, jobReserve, { tubes, limit, token, maxWaitMs }, answer => {
-      if (answer?.errorCode !== ErrorCode.NONE) return done(undefined, token)
+    const requestedMs = client.world.nowMs
+    this.#call(client, jobReserve, { tubes, limit, token, maxWaitMs }, response => {
+      if (response?.errorCode !== ErrorCode.NONE) return done(undefined, token)
       const fromMs = client.world.nowMs
-      const held = answer.jobs.map(({ id, ttrMs, body }): JobHeld => ({
+      const held = response.jobs.map(({ id, ttrMs, body }): JobHeld => ({
         place: this.#options.name,
         id,
         token,
         worker: client.name,
         text: Buffer.from(body).toString(),
-        askedMs,
+        requestedMs,
         fromMs,
         ttrMs: ttrMs * clockShare,
-        untilMs: askedMs + ttrMs * clockShare
+        untilMs: requestedMs + ttrMs * clockShare
       }))
       client.world.note(
         'jobs',
@@ -293,8 +293,8 @@ export class Jobs {
     const { id, token } = held
     // From now on another one may have it.
     if (what.to !== to.extended) held.untilMs = Math.min(held.untilMs, client.world.nowMs)
-    this.#call(client, jobFinish, { jobs: [{ id, token, ...what }] }, answer => {
-      const job = answer?.jobs[0]
+    this.#call(client, jobFinish, { jobs: [{ id, token, ...what }] }, response => {
+      const job = response?.jobs[0]
       const isDone = job?.errorCode === ErrorCode.NONE ? job.isDone : undefined
       client.world.note('jobs', 0, () => `${client.name}: ${id} with token ${token} to ${what.to}: ${isDone}`)
       done(isDone)
@@ -305,16 +305,16 @@ export class Jobs {
     client: SimClient,
     api: A,
     request: RequestToWrite<A>,
-    done: (answer: Answer<A>) => void
+    done: (response: Response<A>) => void
   ): void {
     const leader = client.leaderOf(0) ?? client.anyServer()
     this.#open++
-    client.call(leader, api, 0, request, answer => {
+    client.call(leader, api, 0, request, response => {
       this.#open--
-      const code = (answer as { readonly errorCode: number } | undefined)?.errorCode
+      const code = (response as { readonly errorCode: number } | undefined)?.errorCode
       this.#options.ledger.count(code === undefined ? 'unknown' : code === ErrorCode.NONE ? 'ok' : 'failed')
-      if (code === ErrorCode.NONE) done(answer)
-      else client.refresh(() => done(answer))
-    }, patienceMs)
+      if (code === ErrorCode.NONE) done(response)
+      else client.refresh(() => done(response))
+    }, timeoutMs)
   }
 }

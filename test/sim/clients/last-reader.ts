@@ -60,11 +60,11 @@ export class LastReader {
         partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax }]
       }]
     }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer === undefined || answer.errorCode !== ErrorCode.NONE) return again()
-      const { offsets, values, next } = readBatches(client, partition, from, answer, onBatch)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply === undefined || reply.errorCode !== ErrorCode.NONE) return again()
+      const { offsets, values, next } = readBatches(client, partition, from, reply, onBatch)
       ledger.poll({ process: this.#process, key: keys[partition]!, start, end: client.world.nowMs, offsets, values })
-      if (next >= answer.highWatermark) this.#left--
+      if (next >= reply.highWatermark) this.#left--
       else if (next > from) this.#read(partition, next)
       else again()
     })

@@ -29,7 +29,7 @@ export class Ledger {
   readonly #world: World
   readonly #options: LedgerOptions
   /** Answers of leaders that were deposed and did not know it: no broken promise, as nothing was acknowledged. */
-  staleAnswers = 0
+  staleResponses = 0
 
   constructor (world: World, options: LedgerOptions) {
     this.#world = world
@@ -89,7 +89,7 @@ export class Ledger {
   }
 
   #broken (invariant: string, message: string, where: Place): void {
-    if (this.#options.isDeposed(where)) this.staleAnswers++
+    if (this.#options.isDeposed(where)) this.staleResponses++
     else this.#world.violate(invariant, message)
   }
 }

@@ -50,8 +50,8 @@ export class Operator {
   }
 
   #later (): void {
-    const { chance } = this.#client
-    if (!this.#stopped) this.#client.later(this.#options.pauseMs * 2 * chance.next(), () => this.#next())
+    const { random } = this.#client
+    if (!this.#stopped) this.#client.later(this.#options.pauseMs * 2 * random.next(), () => this.#next())
   }
 
   #next (): void {
@@ -71,7 +71,7 @@ export class Operator {
   #reassign (): void {
     const { partitions, replicasMin, replicasMax } = this.#options
     const client = this.#client
-    const nodes = [...client.nodeIds].map(id => ({ id, at: client.chance.next() })).sort((a, b) => a.at - b.at).map((
+    const nodes = [...client.nodeIds].map(id => ({ id, at: client.random.next() })).sort((a, b) => a.at - b.at).map((
       { id }
     ) => id)
     const replicas = nodes.slice(0, replicasMin + client.below(replicasMax - replicasMin + 1))
@@ -106,7 +106,7 @@ export class Operator {
     const { replicasMax } = this.#options
     const client = this.#client
     const name = sideTopics[client.below(sideTopics.length)]!
-    if (client.chance.next() < 0.3) {
+    if (client.random.next() < 0.3) {
       const request = {
         topics: [{ name, count: 1 + client.below(4), assignments: null }],
         timeoutMs,

@@ -46,7 +46,7 @@ interface Batch {
   readonly sequence: number
   readonly bytes: Uint8Array
   readonly startMs: number
-  readonly patience: Planned
+  readonly timeout: Planned
   sent: boolean
   done: boolean
 }
@@ -55,7 +55,7 @@ const produceVersion = 9
 const initVersion = 4
 const retryMs = 100
 
-type PartitionAnswer = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
+type PartitionResponse = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
 
 export class Producer {
   readonly #options: ProducerOptions
@@ -82,8 +82,8 @@ export class Producer {
   }
 
   /** Batches that are not answered. */
-  get underWay (): number {
-    return this.#identity?.underWay ?? 0
+  get inFlight (): number {
+    return this.#identity?.inFlight ?? 0
   }
 
   /** Becomes somebody, once some broker has given it an id. */
@@ -115,7 +115,7 @@ export class Producer {
   #goOn (identity: Identity): void {
     if (this.#stopped || identity !== this.#identity || this.#batchesLeft === 0) return
     if (identity.sendNext()) this.#batchesLeft--
-    this.#client.later(this.#options.pauseMs * 2 * this.#client.chance.next(), () => this.#goOn(identity))
+    this.#client.later(this.#options.pauseMs * 2 * this.#client.random.next(), () => this.#goOn(identity))
   }
 }
 
@@ -147,7 +147,7 @@ class Identity {
     this.#pumping = options.keys.map(() => false)
   }
 
-  get underWay (): number {
+  get inFlight (): number {
     return this.#lanes.reduce((sum, lane) => sum + lane.length, 0)
   }
 
@@ -185,7 +185,7 @@ class Identity {
       startMs: client.world.nowMs,
       sent: false,
       done: false,
-      patience: client.later(deliveryMs, () => this.#giveUp())
+      timeout: client.later(deliveryMs, () => this.#giveUp())
     }
     lane.push(batch)
     this.#pump(partition)
@@ -216,7 +216,7 @@ class Identity {
           produce,
           produceVersion,
           request,
-          response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number)
+          response => this.#onResponse(batch, response?.topics[0]?.partitions[0], leader.number)
         )
       }
     }
@@ -229,10 +229,10 @@ class Identity {
     this.#client.refresh(() => this.#pump(partition))
   }
 
-  #answered (batch: Batch, answer: PartitionAnswer | undefined, broker: number): void {
+  #onResponse (batch: Batch, response: PartitionResponse | undefined, broker: number): void {
     if (batch.done || this.#over) return
     const mayRepeat = this.#producerId >= 0 || this.#options.deduplicated === true
-    switch (answer?.errorCode) {
+    switch (response?.errorCode) {
       case ErrorCode.NONE:
         this.#client.world.note(
           'acknowledged',
@@ -240,15 +240,15 @@ class Identity {
           () =>
             `${batch.producer}:${batch.first} and ${
               batch.count - 1
-            } more at ${answer.baseOffset} of ${this.#client.topic}/${batch.partition}`
+            } more at ${response.baseOffset} of ${this.#client.topic}/${batch.partition}`
         )
         if (this.#options.acks === -1) {
           this.#options.ledger.acknowledged(this.#client.topicId, batch.partition, {
-            baseOffset: answer.baseOffset,
+            baseOffset: response.baseOffset,
             crc: crcOf(batch.bytes, 0)
           })
         }
-        return this.#settle(batch, this.#options.ledger.trusts(this.#options.acks) ? 'ok' : 'info', answer.baseOffset)
+        return this.#settle(batch, this.#options.ledger.trusts(this.#options.acks) ? 'ok' : 'info', response.baseOffset)
       case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
         return this.#settle(batch, 'ok', -1)
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
@@ -266,7 +266,7 @@ class Identity {
       case ErrorCode.INVALID_PRODUCER_EPOCH:
         this.#client.world.violate(
           'SoundBatchTaken',
-          `${this.#client.name} was told ${answer.errorCode} for a sound batch`
+          `${this.#client.name} was told ${response.errorCode} for a sound batch`
         )
         return
       default:
@@ -279,7 +279,7 @@ class Identity {
 
   #settle (batch: Batch, outcome: 'ok' | 'info', offset: number): void {
     batch.done = true
-    batch.patience.work = undefined
+    batch.timeout.work = undefined
     const lane = this.#lanes[batch.partition]!
     lane.splice(lane.indexOf(batch), 1)
     if (outcome === 'ok') this.#owner.acknowledged++
@@ -305,7 +305,7 @@ class Identity {
     if (this.#over) return
     this.#over = true
     for (const batch of this.#lanes.flat()) {
-      batch.patience.work = undefined
+      batch.timeout.work = undefined
       this.#note(batch, 'info', -1)
     }
     this.#owner.beginAnew()

@@ -40,7 +40,7 @@ export class Pruner {
 
   start (): void {
     const client = this.#client
-    if (!this.#stopped) client.later(this.#pauseMs * 2 * client.chance.next(), () => this.#next())
+    if (!this.#stopped) client.later(this.#pauseMs * 2 * client.random.next(), () => this.#next())
   }
 
   stop (): void {
@@ -49,22 +49,22 @@ export class Pruner {
 
   #next (): void {
     if (this.#client.leaderOf(0) === undefined) return this.#client.refresh(() => this.start())
-    if (this.#end - this.#deleted > 5 && this.#client.chance.next() < 0.3) this.#delete()
+    if (this.#end - this.#deleted > 5 && this.#client.random.next() < 0.3) this.#delete()
     else this.#write()
   }
 
   #write (): void {
     const client = this.#client
-    const repeats = this.#isDeduplicated && client.chance.next() < repeatedShare
+    const repeats = this.#isDeduplicated && client.random.next() < repeatedShare
     const repeated = repeats ? this.#stored[client.below(this.#stored.length)] : undefined
     const number = repeated?.number ?? this.#number++
     const value = String(number).padEnd(valueBytes, 'x')
     const records = buildBatch({ records: [{ value }], timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs) })
     const request = { acks: -1, timeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, records }] }] }
     client.call(client.leaderOf(0)!, produce, produceVersion, request, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode === ErrorCode.NONE) this.#acknowledged(number, answer.baseOffset, repeated?.offset)
-      this.#goOn(answer?.errorCode)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode === ErrorCode.NONE) this.#acknowledged(number, reply.baseOffset, repeated?.offset)
+      this.#goOn(reply?.errorCode)
     })
   }
 
@@ -95,22 +95,22 @@ export class Pruner {
   }
 
   /** Asks where the log begins, until somebody says it. */
-  look (): void {
+  check (): void {
     const client = this.#client
     client.refresh(() => {
       const leader = client.leaderOf(0)
-      if (leader === undefined) return this.look()
+      if (leader === undefined) return this.check()
       // A deletion that is answered while the question is on its way need not be in the answer.
       const deleted = this.#deleted
       client.call(leader, listOffsets, 5, {
         topics: [{ name: client.topic, partitions: [{ index: 0, timestamp: earliest }] }]
       }, response => {
-        const answer = response?.topics[0]?.partitions[0]
-        if (answer?.errorCode !== ErrorCode.NONE) return this.look()
-        if (answer.offset < deleted) {
+        const reply = response?.topics[0]?.partitions[0]
+        if (reply?.errorCode !== ErrorCode.NONE) return this.check()
+        if (reply.offset < deleted) {
           client.world.violate(
             'DeletedStaysDeleted',
-            `${client.topic} begins at offset ${answer.offset}, and all below ${deleted} was deleted`
+            `${client.topic} begins at offset ${reply.offset}, and all below ${deleted} was deleted`
           )
         }
         this.done = true

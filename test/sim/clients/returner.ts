@@ -30,17 +30,17 @@ export const writeAndRead: Errand = (client, dateMs, done) => {
   const records = buildBatch({ records: [{ value, headers }], timestamp: dateMs })
   const request = { acks: -1, timeoutMs: waitMs, topics: [{ name: client.topic, partitions: [{ index: 0, records }] }] }
   client.call(leader, produce, 9, request, response => {
-    const answer = response?.topics[0]?.partitions[0]
-    if (answer?.errorCode === ErrorCode.NONE) read(answer.baseOffset)
+    const reply = response?.topics[0]?.partitions[0]
+    if (reply?.errorCode === ErrorCode.NONE) read(reply.baseOffset)
     else again()
   })
 
   function read (fetchOffset: number): void {
     const topics = [{ name: client.topic, partitions: [{ index: 0, fetchOffset, partitionMaxBytes: bytesMax }] }]
     client.call(leader!, fetch, 12, { maxWaitMs: waitMs, minBytes: 1, maxBytes: bytesMax, topics }, response => {
-      const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode !== ErrorCode.NONE) return again()
-      const { texts, next } = readTexts(client, 0, fetchOffset, answer, () => {})
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode !== ErrorCode.NONE) return again()
+      const { texts, next } = readTexts(client, 0, fetchOffset, reply, () => {})
       if (texts.includes(value)) done()
       else read(next)
     })

@@ -2,7 +2,7 @@
  * What all clients here share: connections that speak real Kafka frames, patience that ends, and a picture of who leads what. In
  * callbacks rather than promises: a client's step is then part of the event that caused it.
  */
-import type { Chance } from '../../../src/base/prng.ts'
+import type { RandomSource } from '../../../src/base/prng.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { readResponse, writeRequest } from '../../../src/protocol/frame.ts'
@@ -22,11 +22,11 @@ interface Pending {
   readonly api: AnyApi
   readonly version: number
   readonly done: (response: any) => void
-  readonly patience: Planned
+  readonly timeout: Planned
 }
 
 /** Undefined: no answer, and nobody knows what became of the request. */
-export type Answer<A extends AnyApi> = ResponseToRead<A> | undefined
+export type Response<A extends AnyApi> = ResponseToRead<A> | undefined
 
 export interface ClientOptions {
   readonly name: string
@@ -40,7 +40,7 @@ export interface ClientOptions {
 export class SimClient {
   readonly name: string
   readonly world: World
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly servers: readonly Server[]
   readonly topic: string
   /** '' until the first metadata came. */
@@ -62,11 +62,11 @@ export class SimClient {
     this.servers = servers
     this.topic = topic
     this.#net = net
-    this.chance = world.chance(`client-${name}`)
+    this.random = world.random(`client-${name}`)
   }
 
   below (end: number): number {
-    return Math.floor(this.chance.next() * end)
+    return Math.floor(this.random.next() * end)
   }
 
   later (delayMs: number, work: () => void): Planned {
@@ -96,12 +96,12 @@ export class SimClient {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    done: (response: Answer<A>) => void,
-    patienceMs = requestMs
+    done: (response: Response<A>) => void,
+    timeoutMs = requestMs
   ): void {
     let line = this.#lines.get(server)
     if (line === undefined || line.over) this.#lines.set(server, line = new Line(this, this.#net, server))
-    line.call(api, version, request, done, patienceMs)
+    line.call(api, version, request, done, timeoutMs)
   }
 
   /** Delays what is sent next over the present connection to a broker, if there is one. */
@@ -121,9 +121,9 @@ export class SimClient {
     this.#waiters.push(done)
     if (this.#refreshing) return
     this.#refreshing = true
-    const asked = this.anyServer()
+    const requested = this.anyServer()
     this.call(
-      asked,
+      requested,
       metadata,
       metadataVersion,
       { topics: [{ name: this.topic }], allowAutoTopicCreation: false },
@@ -143,7 +143,7 @@ export class SimClient {
             'metadata',
             0,
             () =>
-              `${this.name} of ${asked.number}: ${
+              `${this.name} of ${requested.number}: ${
                 found.partitions.map(({ leaderId, leaderEpoch, replicaNodes }) =>
                   `${leaderId}@${leaderEpoch} [${replicaNodes.join(' ')}]`
                 ).join('  ')
@@ -153,7 +153,7 @@ export class SimClient {
             replicaNodes.map(id => byId.get(id)).filter(server => server !== undefined)
           )
         }
-        this.later(refreshPauseMs * (0.5 + this.chance.next()), () => {
+        this.later(refreshPauseMs * (0.5 + this.random.next()), () => {
           this.#refreshing = false
           for (const waiter of this.#waiters.splice(0)) waiter()
         })
@@ -182,15 +182,15 @@ class Line {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    done: (response: Answer<A>) => void,
-    patienceMs: number
+    done: (response: Response<A>) => void,
+    timeoutMs: number
   ): void {
     const correlationId = this.send(api, version, request)
-    const patience = this.#client.later(patienceMs, () => {
+    const timeout = this.#client.later(timeoutMs, () => {
       this.connection.close()
       this.#end()
     })
-    this.#pending.push({ correlationId, api, version, done, patience })
+    this.#pending.push({ correlationId, api, version, done, timeout })
   }
 
   send<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): number {
@@ -207,13 +207,13 @@ class Line {
     while (all.length >= 4 && !this.over) {
       const end = 4 + new DataView(all.buffer, all.byteOffset).getInt32(0)
       if (all.length < end) break
-      this.#answer(all.subarray(4, end))
+      this.#respond(all.subarray(4, end))
       all = all.subarray(end)
     }
     this.#kept = all
   }
 
-  #answer (frame: Uint8Array): void {
+  #respond (frame: Uint8Array): void {
     const pending = this.#pending.shift()
     if (pending === undefined) {
       return this.#client.world.violate('AnswersInOrder', `${this.#client.name} got an answer that it did not ask for`)
@@ -225,15 +225,15 @@ class Line {
         `${this.#client.name} got answer ${correlationId} where ${pending.correlationId} was due`
       )
     }
-    pending.patience.work = undefined
+    pending.timeout.work = undefined
     pending.done(response)
   }
 
   #end (): void {
     if (this.over) return
     this.over = true
-    for (const { patience, done } of this.#pending.splice(0)) {
-      patience.work = undefined
+    for (const { timeout, done } of this.#pending.splice(0)) {
+      timeout.work = undefined
       done(undefined)
     }
   }

@@ -6,9 +6,9 @@ import type { SimClient } from './sim-client.ts'
 
 /** Few, so that several askers want the same ones for the first time. */
 const slots = 40
-const askedMax = 3
+const requestedMax = 3
 
-export class SlotAsker {
+export class SlotClient {
   readonly #client: SimClient
   readonly #pauseMs: number
   readonly #tell: (what: (invariant: Invariant) => void) => void
@@ -23,7 +23,7 @@ export class SlotAsker {
 
   start (): void {
     const client = this.#client
-    if (!this.#stopped) client.later(this.#pauseMs * 2 * client.chance.next(), () => this.#ask())
+    if (!this.#stopped) client.later(this.#pauseMs * 2 * client.random.next(), () => this.#ask())
   }
 
   stop (): void {
@@ -32,12 +32,17 @@ export class SlotAsker {
 
   #ask (): void {
     const client = this.#client
-    const asked = Array.from({ length: 1 + client.below(askedMax) }, () => client.below(slots))
-    client.call(client.anyServer(), orderedSlots, 0, { name: client.topic, slots: asked }, response => {
+    const requested = Array.from({ length: 1 + client.below(requestedMax) }, () => client.below(slots))
+    client.call(client.anyServer(), orderedSlots, 0, { name: client.topic, slots: requested }, response => {
       if (response?.errorCode === ErrorCode.NONE) {
-        for (const [i, slot] of asked.entries()) {
+        for (const [i, slot] of requested.entries()) {
           this.#tell(invariant =>
-            invariant.slotTold?.({ topic: client.topic, slot, partition: response.partitions[i]!, who: client.name })
+            invariant.slotObserved?.({
+              topic: client.topic,
+              slot,
+              partition: response.partitions[i]!,
+              who: client.name
+            })
           )
         }
       }

@@ -42,7 +42,7 @@ interface Batch {
   readonly count: number
   readonly bytes: Uint8Array
   readonly startMs: number
-  readonly patience: Planned
+  readonly timeout: Planned
   sent: boolean
 }
 
@@ -52,7 +52,7 @@ const inFlightMax = 5
 const timeoutMs = 3000
 const transactional = 0x10
 
-type PartitionAnswer = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
+type PartitionResponse = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
 
 export class TransactionBatches {
   readonly #options: TransactionBatchesOptions
@@ -70,7 +70,7 @@ export class TransactionBatches {
     this.#lanes = options.keys.map(() => [])
   }
 
-  get underWay (): number {
+  get inFlight (): number {
     return this.#lanes.reduce((sum, lane) => sum + lane.length, 0)
   }
 
@@ -97,7 +97,7 @@ export class TransactionBatches {
       bytes,
       startMs: client.world.nowMs,
       sent: false,
-      patience: client.later(deliveryMs, () => this.#fail(undefined))
+      timeout: client.later(deliveryMs, () => this.#fail(undefined))
     })
     this.#pump(partition)
     return first
@@ -108,7 +108,7 @@ export class TransactionBatches {
     if (this.#isOver) return
     this.#isOver = true
     for (const batch of this.#lanes.flat()) {
-      batch.patience.work = undefined
+      batch.timeout.work = undefined
       this.#note(batch, -1)
     }
   }
@@ -133,7 +133,7 @@ export class TransactionBatches {
         produce,
         produceVersion,
         request,
-        response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number)
+        response => this.#onResponse(batch, response?.topics[0]?.partitions[0], leader.number)
       )
     }
   }
@@ -148,22 +148,24 @@ export class TransactionBatches {
     })
   }
 
-  #answered (batch: Batch, answer: PartitionAnswer | undefined, broker: number): void {
+  #onResponse (batch: Batch, response: PartitionResponse | undefined, broker: number): void {
     const { ledger } = this.#options
     const client = this.#client
     const { partition } = batch
     const lane = this.#lanes[partition]!
     if (this.#isOver || !lane.includes(batch)) return
-    switch (answer?.errorCode) {
+    switch (response?.errorCode) {
       case ErrorCode.NONE:
         client.world.note(
           'acknowledged',
           broker,
           () =>
-            `${this.#nameOf(batch)} and ${batch.count - 1} more at ${answer.baseOffset} of ${client.topic}/${partition}`
+            `${this.#nameOf(batch)} and ${
+              batch.count - 1
+            } more at ${response.baseOffset} of ${client.topic}/${partition}`
         )
-        ledger.acknowledged(client.topicId, partition, { baseOffset: answer.baseOffset, crc: crcOf(batch.bytes, 0) })
-        return this.#settle(batch, answer.baseOffset)
+        ledger.acknowledged(client.topicId, partition, { baseOffset: response.baseOffset, crc: crcOf(batch.bytes, 0) })
+        return this.#settle(batch, response.baseOffset)
       case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
         return this.#settle(batch, -1)
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
@@ -179,7 +181,7 @@ export class TransactionBatches {
       case ErrorCode.CORRUPT_MESSAGE:
       case ErrorCode.INVALID_RECORD:
       case ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-        client.world.violate('SoundBatchTaken', `${client.name} was told ${answer.errorCode} for a sound batch`)
+        client.world.violate('SoundBatchTaken', `${client.name} was told ${response.errorCode} for a sound batch`)
         return
       case ErrorCode.INVALID_PRODUCER_EPOCH:
       case ErrorCode.PRODUCER_FENCED:
@@ -189,9 +191,9 @@ export class TransactionBatches {
         client.world.note(
           'refused',
           broker,
-          () => `${this.#nameOf(batch)} of ${client.topic}/${partition}: ${answer.errorCode}`
+          () => `${this.#nameOf(batch)} of ${client.topic}/${partition}: ${response.errorCode}`
         )
-        return this.#fail(answer.errorCode)
+        return this.#fail(response.errorCode)
     }
     batch.sent = false
     this.#pumpLater(partition)
@@ -202,11 +204,11 @@ export class TransactionBatches {
   }
 
   #settle (batch: Batch, offset: number): void {
-    batch.patience.work = undefined
+    batch.timeout.work = undefined
     const lane = this.#lanes[batch.partition]!
     lane.splice(lane.indexOf(batch), 1)
     this.#note(batch, offset, 'ok')
-    if (this.underWay === 0) this.#options.settled()
+    if (this.inFlight === 0) this.#options.settled()
     else this.#pump(batch.partition)
   }
 

@@ -65,13 +65,15 @@ export class TransactionalId {
     const instance = new TransactionalProducer({
       ...this.#options,
       client,
-      version: client.chance.next() < 0.5 ? 1 : 2,
+      version: client.random.next() < 0.5 ? 1 : 2,
       // Who has asked after another one got its identity has taken it from that one. Of two that ask at once, either may be the first.
       introduced: () => {
-        for (const one of this.#instances) if (one.introducedMs < instance.askedMs) one.replace()
+        for (const one of this.#instances) if (one.introducedMs < instance.requestedMs) one.replace()
       },
       mayBeReplaced: () =>
-        this.#instances.some(one => one !== instance && one.askedMs < Infinity && one.introducedMs > instance.askedMs),
+        this.#instances.some(one =>
+          one !== instance && one.requestedMs < Infinity && one.introducedMs > instance.requestedMs
+        ),
       committedOne: () => {
         this.committed++
       },
@@ -90,14 +92,14 @@ export class TransactionalId {
   #change (): void {
     const client = this.#client
     const { changePauseMs, timeoutMs, absenceMax } = this.#options
-    client.later(changePauseMs * 2 * client.chance.next(), () => {
+    client.later(changePauseMs * 2 * client.random.next(), () => {
       if (this.#isCalm || this.#stopped) return
       const instance = this.#instances.at(-1)!
       const kind = client.below(3)
       if (kind === 0) instance.vanish()
-      else if (kind === 1) instance.sleep(timeoutMs * client.chance.next())
+      else if (kind === 1) instance.sleep(timeoutMs * client.random.next())
       const count = this.#instances.length
-      client.later(kind === 2 ? 0 : timeoutMs * absenceMax * client.chance.next() ** 2, () => {
+      client.later(kind === 2 ? 0 : timeoutMs * absenceMax * client.random.next() ** 2, () => {
         if (this.#instances.length === count) this.#begin()
         this.#change()
       })

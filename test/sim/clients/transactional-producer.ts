@@ -20,7 +20,7 @@ import type { ChainInput, Input } from './chain-input.ts'
 import type { CommittedLedger } from './committed-ledger.ts'
 import { Coordinator, CoordinatorKey } from './coordinator.ts'
 import type { Ledger } from './ledger.ts'
-import type { Answer, SimClient } from './sim-client.ts'
+import type { Response, SimClient } from './sim-client.ts'
 import { type Identity, TransactionBatches } from './transaction-batches.ts'
 
 export interface TransactionalProducerOptions {
@@ -116,7 +116,7 @@ export class TransactionalProducer {
   #stopped = false
   #isGone = false
   /** When it first asked for an identity, and when it got one. */
-  askedMs = Infinity
+  requestedMs = Infinity
   introducedMs = Infinity
   /** Another instance has taken its place for certain. */
   #isReplaced = false
@@ -167,7 +167,7 @@ export class TransactionalProducer {
 
   #introduce (): void {
     if (this.#stopped) return this.#end()
-    this.askedMs = Math.min(this.askedMs, this.#client.world.nowMs)
+    this.requestedMs = Math.min(this.requestedMs, this.#client.world.nowMs)
     this.#askForIdentity({ producerId: -1, producerEpoch: -1 }, () => this.#introduce(), () => {
       this.introducedMs = this.#client.world.nowMs
       this.#options.introduced()
@@ -213,7 +213,7 @@ export class TransactionalProducer {
   #next (): void {
     this.#transaction = undefined
     if (this.#stopped) return
-    this.#later(this.#options.pauseMs * 2 * this.#client.chance.next(), () => this.#begin())
+    this.#later(this.#options.pauseMs * 2 * this.#client.random.next(), () => this.#begin())
   }
 
   #begin (): void {
@@ -239,7 +239,7 @@ export class TransactionalProducer {
       () =>
         `${client.name}: transaction ${transaction.number} as ${this.#identity!.producerId}/${this.#identity!.epoch}`
     )
-    this.#isCommit = client.chance.next() < 0.7
+    this.#isCommit = client.random.next() < 0.7
     this.#batchesLeft = this.#copied === undefined ? 1 + client.below(batchesMax) : this.#copied.values.length
     this.#joined = new Set()
     this.#openMs = Infinity
@@ -251,7 +251,7 @@ export class TransactionalProducer {
       settled: () => {
         if (this.#batchesLeft === 0) this.#later(this.#hesitationMs, () => this.#complete())
       },
-      failed: errorCode => this.#refused(errorCode)
+      failed: errorCode => this.#rejected(errorCode)
     })
     if (this.#batchesLeft === 0) this.#complete()
     else this.#write()
@@ -270,10 +270,10 @@ export class TransactionalProducer {
     if (source !== undefined) this.#options.committed.copies.set(valueOf(this.#transaction!.number, first), source)
     if (this.#batchesLeft === 0) return
     // Now and then it takes so long that the transaction's time is over.
-    const pauseMs = client.chance.next() < 0.03 / batchCount
+    const pauseMs = client.random.next() < 0.03 / batchCount
       ? this.#options.timeoutMs * 1.5
       : this.#options.pauseMs / batchCount
-    this.#later(pauseMs * client.chance.next(), () => {
+    this.#later(pauseMs * client.random.next(), () => {
       if (batches === this.#batches) this.#write()
     })
   }
@@ -337,18 +337,18 @@ export class TransactionalProducer {
       errorCode => {
         if (this.#isGone) return
         if (again.has(errorCode)) this.#later(retryMs, () => this.#sendOffsets())
-        else if (errorCode !== ErrorCode.NONE) this.#refused(errorCode)
+        else if (errorCode !== ErrorCode.NONE) this.#rejected(errorCode)
         else this.#later(this.#hesitationMs, () => this.#finish(this.#isCommit))
       }
     )
   }
 
   get #hesitationMs (): number {
-    return this.#options.hesitates === true ? hesitationMsMax * this.#client.chance.next() ** 2 : 0
+    return this.#options.hesitates === true ? hesitationMsMax * this.#client.random.next() ** 2 : 0
   }
 
   /** What was written cannot be committed. */
-  #refused (errorCode: number | undefined): void {
+  #rejected (errorCode: number | undefined): void {
     if (errorCode !== undefined && !lostPartitions.has(errorCode)) this.#tellReason(errorCode)
     this.#later(0, () => this.#finish(false, true))
   }
@@ -440,8 +440,8 @@ export class TransactionalProducer {
     api: A,
     version: number,
     request: RequestToWrite<A>,
-    errorOf: (response: NonNullable<Answer<A>>) => number,
-    done: (errorCode: number | undefined, response: Answer<A>) => void
+    errorOf: (response: NonNullable<Response<A>>) => number,
+    done: (errorCode: number | undefined, response: Response<A>) => void
   ): void {
     this.#coordinator.ask(api, version, () => request, errorOf, response => {
       if (this.#isGone) return

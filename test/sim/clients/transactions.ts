@@ -176,7 +176,7 @@ export class Transactions {
 
   get areIdle (): boolean {
     return [...this.#ids, ...this.#chain].every(({ isIdle }) => isIdle) &&
-      this.#others.every(one => !(one instanceof Producer) || one.underWay === 0)
+      this.#others.every(one => !(one instanceof Producer) || one.inFlight === 0)
   }
 
   readAll (): void {

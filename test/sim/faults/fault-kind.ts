@@ -1,5 +1,5 @@
 /** What a kind of fault is: one entry of a table. */
-import type { Chance } from '../../../src/base/prng.ts'
+import type { RandomSource } from '../../../src/base/prng.ts'
 import type { ClientNetwork } from '../client-network.ts'
 import type { PeerNetwork } from '../peer-network.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -10,7 +10,7 @@ export interface Battlefield {
   readonly brokers: readonly SimBroker[]
   readonly clients: ClientNetwork
   readonly peers: PeerNetwork
-  readonly chance: Chance
+  readonly random: RandomSource
   /** What a script aims at: the other end of a cut link, and the folder of a partition. Else they are drawn. */
   readonly peer?: number | undefined
   readonly partition?: string | undefined

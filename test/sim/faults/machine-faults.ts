@@ -60,12 +60,12 @@ export const machineFaults: readonly FaultKind[] = [
     losesUnsynced: true,
     corner: true,
     lastsMs: 3000,
-    begin: ({ world, chance }, broker, strength) => {
+    begin: ({ world, random }, broker, strength) => {
       broker.faults.syncFails = 0.2 + 0.5 * strength
       return () => {
         broker.faults.syncFails = 0
         broker.crash()
-        world.plan(1000 * chance.next(), 'power-is-back', undefined, () => broker.start())
+        world.plan(1000 * random.next(), 'power-is-back', undefined, () => broker.start())
       }
     }
   },

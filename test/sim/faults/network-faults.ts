@@ -40,8 +40,8 @@ export const networkFaults: readonly FaultKind[] = [
     multi: true,
     lastsMs: 10_000,
     begin: field => {
-      const { brokers, chance } = field
-      const left = new Set(brokers.filter(() => chance.next() < 0.5).map(({ number }) => number))
+      const { brokers, random } = field
+      const left = new Set(brokers.filter(() => random.next() < 0.5).map(({ number }) => number))
       const ways = brokers.flatMap(({ number }) =>
         others(field, number).filter(other => left.has(number) !== left.has(other)).map((other): Way => [number, other])
       )
@@ -54,11 +54,11 @@ export const networkFaults: readonly FaultKind[] = [
     multi: true,
     lastsMs: 10_000,
     begin: (field, { number }) => {
-      const { chance, peer } = field
+      const { random, peer } = field
       if (peer !== undefined) return cutAll(field, [[number, peer]])
       const candidates = others(field, number)
-      const other = candidates[Math.floor(chance.next() * candidates.length)]!
-      return cutAll(field, chance.next() < 0.5 ? [[number, other]] : [[number, other], [other, number]])
+      const other = candidates[Math.floor(random.next() * candidates.length)]!
+      return cutAll(field, random.next() < 0.5 ? [[number, other]] : [[number, other], [other, number]])
     }
   },
   {
@@ -66,12 +66,12 @@ export const networkFaults: readonly FaultKind[] = [
     everywhere: true,
     multi: true,
     lastsMs: 15_000,
-    begin: ({ peers: { weather }, chance }) => {
+    begin: ({ peers: { weather }, random }) => {
       const change = {
-        latencyMs: 20 * chance.next(),
-        loses: 0.1 * chance.next(),
-        doubles: 0.05 * chance.next(),
-        delays: 0.1 * chance.next()
+        latencyMs: 20 * random.next(),
+        loses: 0.1 * random.next(),
+        doubles: 0.05 * random.next(),
+        delays: 0.1 * random.next()
       }
       const names = ['latencyMs', 'loses', 'doubles', 'delays'] as const
       for (const name of names) weather[name] += change[name]

@@ -22,7 +22,7 @@ export class AcknowledgedCommitStays implements Invariant {
   }
 
   offsetFetched (fetched: FetchedOffset): void {
-    const { offset, sentMs, answeredMs } = fetched
+    const { offset, sentMs, respondedMs } = fetched
     const commits = this.#commits.get(keyOf(fetched)) ?? []
     const found = commits.find(commit => commit.offset === offset)
     const where = `group ${fetched.group}, partition ${fetched.partition}`
@@ -32,7 +32,7 @@ export class AcknowledgedCommitStays implements Invariant {
         `${where}: offset ${offset} was read, and nobody has committed it`
       )
     }
-    if (found?.refused === true) {
+    if (found?.rejected === true) {
       return this.#violate('AcknowledgedCommitStays', `${where}: offset ${offset} was read, whose commit was refused`)
     }
     const countsFromMs = found?.countsFromMs ?? -1
@@ -43,7 +43,7 @@ export class AcknowledgedCommitStays implements Invariant {
         `${where}: offset ${offset} was read, though ${newer.offset} was committed after it`
       )
     }
-    if (found !== undefined) found.countsFromMs = Math.min(found.countsFromMs, answeredMs)
+    if (found !== undefined) found.countsFromMs = Math.min(found.countsFromMs, respondedMs)
   }
 }
 

@@ -25,7 +25,7 @@ export class BodyThere implements Invariant {
     read: (segment: number) => Uint8Array
   ): void {
     // A replica that begins its log anew gives all files up, and then hears of it: only leaders read bodies.
-    if (log.refusal === 'truncating') return
+    if (log.rejection === 'truncating') return
     const { rows, end } = store
     const known = this.#ends.get(log)
     if (known === undefined) this.#ends.set(log, log.logEndOffset)

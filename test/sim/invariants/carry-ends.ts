@@ -7,11 +7,11 @@ import type { Invariant, Violate } from '../invariant.ts'
 interface Sums {
   /** Committed entries that were counted. */
   seen: number
-  carried: number
+  relocated: number
   others: number
 }
 
-export class CarryEnds implements Invariant {
+export class RelocationEnds implements Invariant {
   readonly #violate: Violate
   readonly #sums = new WeakMap<GroupView, Sums>()
 
@@ -21,16 +21,16 @@ export class CarryEnds implements Invariant {
 
   moved (group: GroupView): void {
     let sums = this.#sums.get(group)
-    if (sums === undefined) this.#sums.set(group, sums = { seen: 0, carried: 0, others: 0 })
+    if (sums === undefined) this.#sums.set(group, sums = { seen: 0, relocated: 0, others: 0 })
     for (; sums.seen < group.committed.length; sums.seen++) {
       const { hidden, bytes } = group.committed[sums.seen]!
-      if (hidden === undefined || hiddenTypeOf(hidden, 0) !== ControlType.carried) sums.others += bytes
-      else sums.carried += bytes
+      if (hidden === undefined || hiddenTypeOf(hidden, 0) !== ControlType.relocated) sums.others += bytes
+      else sums.relocated += bytes
     }
-    if (sums.carried > sums.others) {
+    if (sums.relocated > sums.others) {
       this.#violate(
         'CarryEnds',
-        `${group.name}: ${sums.carried} bytes of pending messages were written again, and ${sums.others} bytes are all that was appended`
+        `${group.name}: ${sums.relocated} bytes of pending messages were written again, and ${sums.others} bytes are all that was appended`
       )
     }
   }

@@ -8,7 +8,7 @@ import { CommittedRows, type Counted } from '../pending-view.ts'
 export class DeliveredInOrder implements Invariant {
   readonly #violate: Violate
   readonly #promises: Promises
-  readonly #rows = new CommittedRows((group, counted) => this.#look(group, counted))
+  readonly #rows = new CommittedRows((group, counted) => this.#check(group, counted))
   /** By partition and time, the last message that was delivered. */
   readonly #last = new Map<string, number>()
   /** Messages that were given another time, which others may have passed by then. */
@@ -23,7 +23,7 @@ export class DeliveredInOrder implements Invariant {
     this.#rows.follow(group)
   }
 
-  #look ({ name }: GroupView, { type, id, row }: Counted): void {
+  #check ({ name }: GroupView, { type, id, row }: Counted): void {
     if (row?.state !== RowState.waiting) return
     if (type === ControlType.change) this.#rescheduled.add(`${name}/${id}`)
     if (type !== ControlType.deliver || this.#rescheduled.has(`${name}/${id}`)) return

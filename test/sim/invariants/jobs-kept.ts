@@ -29,7 +29,7 @@ export class JobsKept implements Invariant {
     }
   }
 
-  jobHeld ({ place, id, text, askedMs, token, worker }: JobHeld): void {
+  jobHeld ({ place, id, text, requestedMs, token, worker }: JobHeld): void {
     const job = this.#job(place, id)
     if (job.text !== undefined && job.text !== text) {
       return this.#violate(
@@ -38,7 +38,7 @@ export class JobsKept implements Invariant {
       )
     }
     job.text = text
-    if (job.deletedBy !== undefined && job.deletedMs < askedMs) {
+    if (job.deletedBy !== undefined && job.deletedMs < requestedMs) {
       this.#violate('JobsKept', `${place}: ${worker} got job ${id} with token ${token}, which was deleted`)
     }
   }

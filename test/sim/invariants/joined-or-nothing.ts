@@ -23,7 +23,7 @@ export class JoinedOrNothing implements Invariant {
   /** Joined entries at the end of a log. */
   readonly #last = new WeakMap<ReplicaView, Entry>()
   /** How many of the delivered rows a store was asked about. */
-  readonly #asked = new WeakMap<PendingStore, number>()
+  readonly #requested = new WeakMap<PendingStore, number>()
 
   constructor (violate: Violate) {
     this.#violate = violate
@@ -65,9 +65,9 @@ export class JoinedOrNothing implements Invariant {
 
   folded (group: GroupView, { broker }: ReplicaView, store: PendingStore): void {
     const { delivered } = this.#of(group)
-    let asked = this.#asked.get(store) ?? 0
-    for (; asked < delivered.length && delivered[asked]!.end <= store.end; asked++) {
-      const { id, end } = delivered[asked]!
+    let requested = this.#requested.get(store) ?? 0
+    for (; requested < delivered.length && delivered[requested]!.end <= store.end; requested++) {
+      const { id, end } = delivered[requested]!
       if (store.rows.find(id) !== -1) {
         this.#violate(
           'JoinedOrNothing',
@@ -75,7 +75,7 @@ export class JoinedOrNothing implements Invariant {
         )
       }
     }
-    this.#asked.set(store, asked)
+    this.#requested.set(store, requested)
   }
 
   #of (group: GroupView): Known {

@@ -28,18 +28,18 @@ export class LeaderStays implements Invariant {
     if (led === leads || group.transferred) return
     if (led) {
       // Whoever leads in a newer term was looked at when it was elected.
-      if (before.term === newestBefore(group, Infinity)) this.#look(group, replica, before.term, 'it steps down')
+      if (before.term === newestBefore(group, Infinity)) this.#check(group, replica, before.term, 'it steps down')
       return
     }
     const term = newestBefore(group, replica.term)
     const old = group.replicas.get(group.leaders.get(term) ?? 0)
     if (old?.role === 'leader' && old.term === term) {
-      this.#look(group, old, term, `broker ${replica.broker} leads in term ${replica.term}`)
+      this.#check(group, old, term, `broker ${replica.broker} leads in term ${replica.term}`)
     }
   }
 
   /** Only a leader that has committed something in its term: one that was elected a moment ago meets promises that were given before. */
-  #look (
+  #check (
     group: GroupView,
     { broker, configurations, entries, highWatermark }: ReplicaView,
     term: number,
@@ -48,8 +48,8 @@ export class LeaderStays implements Invariant {
     if (entries.findLast(({ end }) => end <= highWatermark)?.term !== term) return
     const configuration = configurations.at(-1)?.configuration
     // A broker that has not begun its replica yet cannot answer.
-    const answers = (member: number): boolean => this.#isSound(member) && group.replicas.has(member)
-    if (configuration === undefined || !this.#isSound(broker) || !hasQuorum(configuration, answers)) return
+    const responses = (member: number): boolean => this.#isSound(member) && group.replicas.has(member)
+    if (configuration === undefined || !this.#isSound(broker) || !hasQuorum(configuration, responses)) return
     this.#violate(
       'LeaderStays',
       `${group.name}: ${what}, though broker ${broker} led in term ${term} and reached a majority`

@@ -4,7 +4,7 @@ import type { Invariant, Violate } from '../invariant.ts'
 
 interface Generation {
   readonly leader: string
-  readonly told: Set<string>
+  readonly observed: Set<string>
   /** As the leader was told; undefined: it was not yet. */
   members: readonly string[] | undefined
 }
@@ -22,13 +22,13 @@ export class MonotonicGeneration implements Invariant {
     const key = `${group}/${number}`
     let generation = this.#generations.get(key)
     if (generation === undefined) {
-      this.#generations.set(key, generation = { leader, told: new Set(), members: undefined })
+      this.#generations.set(key, generation = { leader, observed: new Set(), members: undefined })
     }
     const where = `group ${group}, generation ${number}`
     if (generation.leader !== leader) {
       return this.#violate('MonotonicGeneration', `${where}: ${leader} leads it, and so does ${generation.leader}`)
     }
-    generation.told.add(memberId)
+    generation.observed.add(memberId)
     if (members.length > 0) {
       if (generation.members !== undefined && String(generation.members) !== String(members)) {
         return this.#violate(
@@ -40,7 +40,7 @@ export class MonotonicGeneration implements Invariant {
     }
     const stranger = generation.members === undefined
       ? undefined
-      : [...generation.told].find(told => !generation.members!.includes(told))
+      : [...generation.observed].find(observed => !generation.members!.includes(observed))
     if (stranger !== undefined) {
       this.#violate(
         'MonotonicGeneration',

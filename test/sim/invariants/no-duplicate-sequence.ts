@@ -25,11 +25,11 @@ export class NoDuplicateSequence implements Invariant {
     let progress = this.#progress.get(group)
     if (progress === undefined) this.#progress.set(group, progress = { producers: new Map(), seen: 0 })
     for (; progress.seen < group.committed.length; progress.seen++) {
-      this.#look(group, progress.producers, group.committed[progress.seen]!)
+      this.#check(group, progress.producers, group.committed[progress.seen]!)
     }
   }
 
-  #look (
+  #check (
     group: GroupView,
     producers: Map<number, Producer>,
     { base, end, control, hidden, producerId, producerEpoch, baseSequence }: Entry

@@ -23,11 +23,11 @@ export class OneMarkerPerNumber implements Invariant {
     let progress = this.#progress.get(group)
     if (progress === undefined) this.#progress.set(group, progress = { ended: new Map(), seen: 0 })
     for (; progress.seen < group.committed.length; progress.seen++) {
-      this.#look(group, progress.ended, group.committed[progress.seen]!)
+      this.#check(group, progress.ended, group.committed[progress.seen]!)
     }
   }
 
-  #look (
+  #check (
     group: GroupView,
     ended: Progress['ended'],
     { base, producerId, producerEpoch: epoch, isTransactional, marker }: Entry

@@ -4,7 +4,7 @@ import type { Invariant, Violate } from '../invariant.ts'
 
 interface Deleted {
   /** When somebody first asked for it. */
-  askedMs: number
+  requestedMs: number
   /** When its worker was told that it is done. */
   doneMs: number
 }
@@ -25,9 +25,9 @@ export class OneOfEachId implements Invariant {
     else all.push(stored)
   }
 
-  jobDeleted ({ place, id, isDone, askedMs, atMs }: JobDeleted): void {
+  jobDeleted ({ place, id, isDone, requestedMs, atMs }: JobDeleted): void {
     const deleted = this.#of(place, id)
-    deleted.askedMs = Math.min(deleted.askedMs, askedMs)
+    deleted.requestedMs = Math.min(deleted.requestedMs, requestedMs)
     if (isDone === true) deleted.doneMs = Math.min(deleted.doneMs, atMs)
   }
 
@@ -36,7 +36,7 @@ export class OneOfEachId implements Invariant {
     for (const [ownId, jobs] of Map.groupBy(this.#stored.get(place) ?? [], ({ ownId }) => ownId)) {
       for (const job of jobs) {
         if (job.isKnown) {
-          if (this.#of(place, job.id).doneMs < job.askedMs) {
+          if (this.#of(place, job.id).doneMs < job.requestedMs) {
             return this.#violate(
               'OneOfEachId',
               `${place}: no job ${ownId} was put because of ${job.id}, which was deleted before`
@@ -45,7 +45,7 @@ export class OneOfEachId implements Invariant {
           continue
         }
         const other = jobs.find(({ id, atMs }) =>
-          id !== job.id && atMs < job.askedMs && this.#of(place, id).askedMs > job.atMs
+          id !== job.id && atMs < job.requestedMs && this.#of(place, id).requestedMs > job.atMs
         )
         if (other !== undefined) {
           return this.#violate('OneOfEachId', `${place}: job ${job.id} was put as ${ownId} while there was ${other.id}`)
@@ -57,7 +57,7 @@ export class OneOfEachId implements Invariant {
   #of (place: string, id: number): Deleted {
     const key = `${place} ${id}`
     let deleted = this.#deleted.get(key)
-    if (deleted === undefined) this.#deleted.set(key, deleted = { askedMs: Infinity, doneMs: Infinity })
+    if (deleted === undefined) this.#deleted.set(key, deleted = { requestedMs: Infinity, doneMs: Infinity })
     return deleted
   }
 }

@@ -7,7 +7,7 @@ export class OneOwnerPerGeneration implements Invariant {
   /** By group, generation and partition. */
   readonly #owners = new Map<string, string>()
   /** By group, in their order: generations, and when somebody was told of each first. */
-  readonly #told = new Map<string, Joined[]>()
+  readonly #observed = new Map<string, Joined[]>()
 
   constructor (violate: Violate) {
     this.#violate = violate
@@ -28,15 +28,15 @@ export class OneOwnerPerGeneration implements Invariant {
   }
 
   joined (joined: Joined): void {
-    const told = this.#told.get(joined.group)
-    if (told === undefined) this.#told.set(joined.group, [joined])
-    else if (told.at(-1)!.generation < joined.generation) told.push(joined)
+    const observed = this.#observed.get(joined.group)
+    if (observed === undefined) this.#observed.set(joined.group, [joined])
+    else if (observed.at(-1)!.generation < joined.generation) observed.push(joined)
   }
 
   committed ({ group, partition, generation, sentMs }: Commit): void {
     const newer = generation === -1
       ? undefined
-      : this.#told.get(group)?.find(joined => joined.generation > generation && joined.answeredMs < sentMs)
+      : this.#observed.get(group)?.find(joined => joined.generation > generation && joined.respondedMs < sentMs)
     if (newer !== undefined) {
       this.#violate(
         'OneOwnerPerGeneration',

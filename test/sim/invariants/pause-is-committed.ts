@@ -25,8 +25,8 @@ export class PauseIsCommitted implements Invariant {
     this.#rows.follow(group)
   }
 
-  tubePaused ({ tube, pauseMs, askedMs }: TubePaused): void {
-    const since = this.#committed.filter(one => one.tube === tube && one.atMs >= askedMs)
+  tubePaused ({ tube, pauseMs, requestedMs }: TubePaused): void {
+    const since = this.#committed.filter(one => one.tube === tube && one.atMs >= requestedMs)
     if (since.some(one => Math.abs(one.pauseMs - pauseMs) <= toleranceMs)) return
     this.#violate('PauseIsCommitted', `a pause of ${pauseMs} ms of tube ${tube} is acknowledged and not committed`)
   }

@@ -59,6 +59,6 @@ function wrongIn (store: PendingStore, id: number, right: PlainRow | undefined):
   const wrong = difference(id, found, right)
   if (wrong !== undefined || found === undefined || found.ownId === '') return wrong
   const { jobs } = store.rows
-  const own = jobs === undefined ? store.rows.findOwn(found.ownId) : jobs.findOwn(found.tube, found.ownId)
+  const own = jobs === undefined ? store.rows.findByKey(found.ownId) : jobs.findByKey(found.tube, found.ownId)
   return own === row ? undefined : `does not find message ${id} by its own id`
 }

@@ -1,22 +1,22 @@
 /** A message group stays in its partition: messages in another one would have no order with those before. */
-import type { Invariant, SlotTold, Violate } from '../invariant.ts'
+import type { Invariant, SlotObservation, Violate } from '../invariant.ts'
 
 export class SlotsStay implements Invariant {
   readonly #violate: Violate
-  readonly #told = new Map<string, SlotTold>()
+  readonly #observed = new Map<string, SlotObservation>()
 
   constructor (violate: Violate) {
     this.#violate = violate
   }
 
-  slotTold (told: SlotTold): void {
-    const { topic, slot, partition, who } = told
+  slotObserved (observed: SlotObservation): void {
+    const { topic, slot, partition, who } = observed
     const place = `slot ${slot} of ${topic}`
     if (partition < 0) {
       return this.#violate('SlotsStay', `${who} was told that ${place} has no partition, after it had asked for one`)
     }
-    const before = this.#told.get(place)
-    if (before === undefined) this.#told.set(place, told)
+    const before = this.#observed.get(place)
+    if (before === undefined) this.#observed.set(place, observed)
     else if (before.partition !== partition) {
       this.#violate(
         'SlotsStay',

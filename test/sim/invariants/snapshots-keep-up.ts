@@ -18,11 +18,11 @@ export class SnapshotsKeepUp implements Invariant {
 
   moved (group: GroupView, replica: ReplicaView, before: Moving): void {
     if (replica.durableEnd <= before.durableEnd || !group.isMetadata) return
-    const { snapshotOffset: offset, refusal } = replica.log
+    const { snapshotOffset: offset, rejection } = replica.log
     const { nowMs, metadataChangesMax } = this.#promises
     const changes = Math.min(replica.durableEnd, replica.highWatermark) - offset
     const due = this.#due.get(replica)
-    if (changes < 2 * metadataChangesMax || refusal !== undefined) this.#due.delete(replica)
+    if (changes < 2 * metadataChangesMax || rejection !== undefined) this.#due.delete(replica)
     else if (due?.offset !== offset) this.#due.set(replica, { offset, sinceMs: nowMs(), syncs: 0 })
     else if (++due.syncs > dueSyncsMax && nowMs() - due.sinceMs > dueMsMax) {
       this.#violate('SnapshotsKeepUp', `${group.name}: broker ${replica.broker} has ${changes} changes in no snapshot`)

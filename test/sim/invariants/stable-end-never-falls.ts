@@ -1,23 +1,23 @@
 /** A reader of committed messages that stays with a leader sees its stable end rise only. */
 import type { Invariant, Violate } from '../invariant.ts'
-import type { StableEndSeen } from '../transaction-told.ts'
+import type { LastStableOffsetSeen } from '../transaction-told.ts'
 
-export class StableEndNeverFalls implements Invariant {
+export class LastStableOffsetNeverFalls implements Invariant {
   readonly #violate: Violate
-  readonly #seen = new Map<string, StableEndSeen>()
+  readonly #seen = new Map<string, LastStableOffsetSeen>()
 
   constructor (violate: Violate) {
     this.#violate = violate
   }
 
-  stableEndSeen (seen: StableEndSeen): void {
-    const { reader, place, term, stableEnd } = seen
+  lastStableOffsetSeen (seen: LastStableOffsetSeen): void {
+    const { reader, place, term, lastStableOffset } = seen
     const key = `${reader} ${place}`
     const before = this.#seen.get(key)
-    if (before?.term === term && stableEnd < before.stableEnd) {
+    if (before?.term === term && lastStableOffset < before.lastStableOffset) {
       this.#violate(
         'StableEndNeverFalls',
-        `${reader} was told of stable end ${stableEnd} of ${place} in term ${term}, after ${before.stableEnd}`
+        `${reader} was told of stable end ${lastStableOffset} of ${place} in term ${term}, after ${before.lastStableOffset}`
       )
     }
     this.#seen.set(key, seen)

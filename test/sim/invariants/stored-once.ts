@@ -1,6 +1,6 @@
 /** A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have the same own id. */
 import { ControlType } from '../../../src/record/control-types.ts'
-import type { PutAnswer } from '../delayed-told.ts'
+import type { PutResponse } from '../delayed-told.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { PlainRows } from '../pending-view.ts'
@@ -15,7 +15,7 @@ export class StoredOnce implements Invariant {
     this.#violate = violate
   }
 
-  putAnswered ({ place, producerId, baseSequence, baseOffset }: PutAnswer): void {
+  putResponse ({ place, producerId, baseSequence, baseOffset }: PutResponse): void {
     const key = `${place} ${producerId} ${baseSequence}`
     const before = this.#offsets.get(key)
     if (before === undefined) this.#offsets.set(key, baseOffset)

@@ -3,7 +3,7 @@
  * later is told the same.
  */
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
-import type { DelayedAnswer, DelayedEnd, DelayedMessage } from '../delayed-told.ts'
+import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-told.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 interface Ended {
@@ -12,7 +12,7 @@ interface Ended {
   readonly knownMs: number
 }
 
-export class TruthfulAnswer implements Invariant {
+export class TruthfulResponse implements Invariant {
   readonly #violate: Violate
   readonly #ended = new Map<DelayedMessage, Ended>()
 
@@ -20,7 +20,7 @@ export class TruthfulAnswer implements Invariant {
     this.#violate = violate
   }
 
-  delayedAnswered ({ message, state, sentMs, answeredMs, mayBeForgotten }: DelayedAnswer): void {
+  delayedResponse ({ message, state, sentMs, respondedMs, mayBeForgotten }: DelayedResponse): void {
     const named = `${message.place}: message ${message.number}, stored at offset ${message.offset},`
     const before = this.#ended.get(message)
     if (state === PendingStatus.unknown) {
@@ -31,7 +31,7 @@ export class TruthfulAnswer implements Invariant {
       if (before !== undefined && before.knownMs < sentMs) {
         this.#violate('TruthfulAnswer', `${named} is said to wait, and had ended with state ${before.state} before`)
       }
-    } else if (before === undefined) this.#ended.set(message, { state, knownMs: answeredMs })
+    } else if (before === undefined) this.#ended.set(message, { state, knownMs: respondedMs })
     else if (before.state !== state) {
       this.#violate(
         'TruthfulAnswer',

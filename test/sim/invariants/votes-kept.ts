@@ -1,6 +1,6 @@
 /** A term and a vote that were called saved are found by the broker's next start, unless something newer is. */
 import type { HardState } from '../../../src/disk/hard-state-store.ts'
-import { nobody } from '../../../src/raft/configuration.ts'
+import { noMember } from '../../../src/raft/configuration.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 export class VotesKept implements Invariant {
@@ -23,7 +23,8 @@ export class VotesKept implements Invariant {
       const state = found(group)
       // A vote of the same term may have come to the disk, and the broker ended before it was called saved.
       if (
-        state !== undefined && (state.term > term || (state.term === term && (vote === nobody || state.vote === vote)))
+        state !== undefined &&
+        (state.term > term || (state.term === term && (vote === noMember || state.vote === vote)))
       ) continue
       this.#violate(
         'VotesKept',

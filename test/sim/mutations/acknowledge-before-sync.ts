@@ -5,7 +5,7 @@ export const acknowledgeBeforeSync: Mutation = {
   name: 'acknowledge-before-sync',
   bug: 'replicas call durable what is only in memory',
   scenario: 'crashing-leaders',
-  plant: () => {
+  inject: () => {
     const truth = Object.getOwnPropertyDescriptor(ReplicaLog.prototype, 'durableEnd')!
     Object.defineProperty(ReplicaLog.prototype, 'durableEnd', {
       configurable: true,

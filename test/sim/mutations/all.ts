@@ -1,6 +1,6 @@
 /** All planted bugs. */
 import { acknowledgeBeforeSync } from './acknowledge-before-sync.ts'
-import { answerDuplicateEarly } from './answer-duplicate-early.ts'
+import { acknowledgeDuplicateEarly } from './answer-duplicate-early.ts'
 import { beginBeforeMarkers } from './begin-before-markers.ts'
 import { promoteWithAmnesia, readUnconfirmed, resetWithUncommitted } from './believe-members.ts'
 import { changeTwice } from './change-twice.ts'
@@ -16,9 +16,9 @@ import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
-import { ordinaryLife } from './ordinary-life.ts'
-import { deliverBeforeFold, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
-import { forgetPutSequences, ignoreCarried, leaveOutFiller, removeBodies, splitJoined } from './pending-store.ts'
+import { normalOperation } from './ordinary-life.ts'
+import { deliverBeforeReplay, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
+import { forgetPutSequences, ignoreRelocated, leaveOutFiller, removeBodies, splitJoined } from './pending-store.ts'
 import { readUnconfirmedOffsets } from './read-unconfirmed-offsets.ts'
 import { resumeTerm } from './resume-term.ts'
 import { showHiddenBatches } from './show-hidden-batches.ts'
@@ -49,7 +49,7 @@ export const mutations: readonly Mutation[] = [
   forgetTruncatedProducers,
   acknowledgeBeforeSync,
   resumeTerm,
-  answerDuplicateEarly,
+  acknowledgeDuplicateEarly,
   commitUnverified,
   ignoreLease,
   changeTwice,
@@ -59,11 +59,11 @@ export const mutations: readonly Mutation[] = [
   releaseByWatermark,
   takeOldGeneration,
   readUnconfirmedOffsets,
-  deliverBeforeFold,
+  deliverBeforeReplay,
   deliverForOldLead,
   pickWithoutMark,
   deliverByTicks,
-  ignoreCarried,
+  ignoreRelocated,
   removeBodies,
   splitJoined,
   forgetPutSequences,
@@ -99,7 +99,7 @@ export const mutations: readonly Mutation[] = [
   fetchPendingOffsets,
   takeOffsetsOfOthers,
   forgetMessages,
-  ...ordinaryLife
+  ...normalOperation
 ]
 
 /** @throws Error  there is none of that name */

@@ -4,6 +4,6 @@ import { override, type Mutation } from './mutation.ts'
 export const beginBeforeMarkers: Mutation = {
   name: 'begin-before-markers',
   bug: 'the next transaction of a producer begins before all participants know how the last one has ended',
-  walk: 'coordinator',
-  plant: () => override(Endings.prototype, 'has', () => () => false)
+  model: 'coordinator',
+  inject: () => override(Endings.prototype, 'has', () => () => false)
 }

@@ -7,8 +7,8 @@ import { override, type Mutation } from './mutation.ts'
 export const readUnconfirmed: Mutation = {
   name: 'read-unconfirmed',
   bug: 'a leader answers reads before the others have confirmed that it still leads',
-  walk: 'group',
-  plant: () => {
+  model: 'group',
+  inject: () => {
     const truth = Object.getOwnPropertyDescriptor(Leader.prototype, 'confirmedRound')!
     Object.defineProperty(Leader.prototype, 'confirmedRound', { configurable: true, get: () => Infinity })
     return () => {
@@ -20,8 +20,8 @@ export const readUnconfirmed: Mutation = {
 export const promoteWithAmnesia: Mutation = {
   name: 'promote-with-amnesia',
   bug: 'a learner that has lost what it once acknowledged becomes a voter',
-  walk: 'group',
-  plant: () => override(Leader.prototype, 'step', truth =>
+  model: 'group',
+  inject: () => override(Leader.prototype, 'step', truth =>
     function (this: Leader, message) {
       truth.call(this, message.kind === 'entries-appended' ? { ...message, amnesia: false } : message)
     })
@@ -30,8 +30,8 @@ export const promoteWithAmnesia: Mutation = {
 export const resetWithUncommitted: Mutation = {
   name: 'reset-with-uncommitted',
   bug: 'a follower that begins anew is told of a change of the members that is not committed',
-  walk: 'group',
-  plant: () => override(ReplicaState.prototype, 'snapshot', truth =>
+  model: 'group',
+  inject: () => override(ReplicaState.prototype, 'snapshot', truth =>
     function (this: ReplicaState, below) {
       const [form, , owner] = decode<unknown[]>(truth.call(this, below))
       return encode([form, this.configurations.entries, owner])

@@ -5,5 +5,5 @@ export const changeTwice: Mutation = {
   name: 'change-twice',
   bug: 'a leader begins the next change of the members before the last one is committed',
   scenario: 'move-without-majority',
-  plant: () => override(Configurations.prototype, 'isCommitted', () => () => true)
+  inject: () => override(Configurations.prototype, 'isCommitted', () => () => true)
 }

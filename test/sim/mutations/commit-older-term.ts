@@ -8,7 +8,7 @@ export const commitOlderTerm: Mutation = {
   name: 'commit-older-term',
   bug: 'a leader commits entries of older terms by counting who holds them',
   scenario: 'lagging-follower',
-  plant: () => {
+  inject: () => {
     const count = (raft: Raft): void => {
       const { leading, self, log } = raft
       if (leading === undefined) return

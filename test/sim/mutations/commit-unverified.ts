@@ -6,7 +6,7 @@ export const commitUnverified: Mutation = {
   name: 'commit-unverified',
   bug: "a follower takes the leader's high watermark as far as its own log goes, whoever wrote that",
   scenario: 'isolated-leaders',
-  plant: () => override(Raft.prototype, 'step', truth =>
+  inject: () => override(Raft.prototype, 'step', truth =>
     function (this: Raft, message) {
       truth.call(this, message)
       if (message.kind !== 'append-entries' || message.term !== this.term || message.from !== this.leader) return

@@ -8,7 +8,7 @@ export const countNewMajorityOnly: Mutation = {
   name: 'count-new-majority-only',
   bug: 'while the members change only the new ones must agree',
   scenario: 'moves',
-  plant: () => override(Raft.prototype, 'step', truth =>
+  inject: () => override(Raft.prototype, 'step', truth =>
     function (this: Raft, message) {
       truth.call(this, message)
       const { leading, self, log, configurations: { current } } = this

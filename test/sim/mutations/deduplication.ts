@@ -6,5 +6,5 @@ export const forgetMessages: Mutation = {
   name: 'forget-messages',
   bug: 'only the leader remembers messages, so the next one stores those again that come again',
   scenario: 'repetitions',
-  plant: () => override(PartitionState.prototype, 'remember', () => () => {})
+  inject: () => override(PartitionState.prototype, 'remember', () => () => {})
 }

@@ -7,8 +7,8 @@ import { override, type Mutation } from './mutation.ts'
 export const keepCutTerms: Mutation = {
   name: 'keep-cut-terms',
   bug: 'the list of terms on disk is not written anew when the log is cut',
-  walk: 'log',
-  plant: () => override(LeaderEpochs.prototype, 'truncate', truth =>
+  model: 'log',
+  inject: () => override(LeaderEpochs.prototype, 'truncate', truth =>
     function (this: LeaderEpochs, end) {
       const { version } = this
       truth.call(this, end)
@@ -20,8 +20,8 @@ export const keepCutTermAtStart: Mutation = {
   name: 'keep-cut-term-at-start',
   bug:
     'a start keeps the term that began at the first offset it scans, though the log was cut there and has a batch of an older term now',
-  walk: 'log',
-  plant: () => override(LeaderEpochs, 'decode', truth => bytes => {
+  model: 'log',
+  inject: () => override(LeaderEpochs, 'decode', truth => bytes => {
     const epochs = truth.call(LeaderEpochs, bytes)
     epochs.truncate = end => {
       Reflect.deleteProperty(epochs, 'truncate')
@@ -34,6 +34,6 @@ export const keepCutTermAtStart: Mutation = {
 export const keepCutProducers: Mutation = {
   name: 'keep-cut-producers',
   bug: "snapshots of the producers' sequences stay on disk when the log is cut below them",
-  walk: 'log',
-  plant: () => override(StateSnapshots.prototype, 'truncate', () => async () => {})
+  model: 'log',
+  inject: () => override(StateSnapshots.prototype, 'truncate', () => async () => {})
 }

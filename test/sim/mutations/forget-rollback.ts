@@ -6,7 +6,7 @@ export const forgetRollback: Mutation = {
   name: 'forget-rollback',
   bug: 'whoever decides a half message that was rolled back is told that it was delivered',
   scenario: 'deliveries',
-  plant: () => override(Outcomes.prototype, 'of', truth =>
+  inject: () => override(Outcomes.prototype, 'of', truth =>
     function (this: Outcomes, id) {
       const outcome = truth.call(this, id)
       return outcome === PendingStatus.rolledBack ? PendingStatus.delivered : outcome

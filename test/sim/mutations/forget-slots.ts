@@ -6,7 +6,7 @@ export const forgetSlots: Mutation = {
   name: 'forget-slots',
   bug: 'a snapshot of the metadata has no slots, so a controller that started with one gives them out again',
   scenario: 'metadata-snapshots',
-  plant: () => override(Metadata.prototype, 'restore', truth =>
+  inject: () => override(Metadata.prototype, 'restore', truth =>
     function (this: Metadata, packed) {
       truth.call(this, packed)
       for (const topic of this.state.topics.values()) topic.slots = undefined

@@ -5,7 +5,7 @@ export const ignoreLease: Mutation = {
   name: 'ignore-lease',
   bug: 'a voter that hears from its leader votes for somebody else all the same',
   scenario: 'deaf-follower',
-  plant: () => override(Raft.prototype, 'step', truth =>
+  inject: () => override(Raft.prototype, 'step', truth =>
     function (this: Raft, message) {
       if (message.kind !== 'vote' && message.kind !== 'pre-vote') return truth.call(this, message)
       const holder = this as { timing: Raft['timing'] }

@@ -7,7 +7,7 @@ export const endReservationsEarly: Mutation = {
   name: 'end-reservations-early',
   bug: 'the time that a worker has for a job ends a second too early',
   scenario: 'jobs',
-  plant: () =>
+  inject: () =>
     override(Reservations.prototype, 'set', truth =>
       function (this: Reservations, row, id, token, deadlineMs) {
         truth.call(this, row, id, token, deadlineMs - 1000)
@@ -18,7 +18,7 @@ export const forgetNumbers: Mutation = {
   name: 'forget-numbers',
   bug: 'followers do not note which numbers jobs have got, and give them again when they lead',
   scenario: 'jobs',
-  plant: () => override(PartitionState.prototype, 'put', truth =>
+  inject: () => override(PartitionState.prototype, 'put', truth =>
     function (this: PartitionState, batch, offset) {
       const { highestJob } = this
       truth.call(this, batch, offset)

@@ -6,8 +6,8 @@ import { override, type Mutation } from './mutation.ts'
 export const keepCutDeletions: Mutation = {
   name: 'keep-cut-deletions',
   bug: 'a deletion whose records a failed sync took back deletes those that come in their place',
-  walk: 'deletions',
-  plant: () => override(LogStarts.prototype, 'truncate', truth =>
+  model: 'deletions',
+  inject: () => override(LogStarts.prototype, 'truncate', truth =>
     function (this: LogStarts, end: Offset) {
       const { committed } = this
       truth.call(this, end)
@@ -18,6 +18,6 @@ export const keepCutDeletions: Mutation = {
 export const keepOwnDeletions: Mutation = {
   name: 'keep-own-deletions',
   bug: 'the same where a replica is alone, and nobody is told of its deletions',
-  walk: 'deletions',
-  plant: () => override(Deletions.prototype, 'truncate', () => () => {})
+  model: 'deletions',
+  inject: () => override(Deletions.prototype, 'truncate', () => () => {})
 }

@@ -1,7 +1,7 @@
 /** Looks for a planted bug with the walk or the scenario that it names. */
 import { runSeed } from '../run-seed.ts'
 import { scenarios } from '../scenarios/all.ts'
-import { walks } from '../walks/all.ts'
+import { modelTests } from '../walks/all.ts'
 import { Violation } from '../world.ts'
 import type { Mutation } from './mutation.ts'
 
@@ -10,11 +10,11 @@ import type { Mutation } from './mutation.ts'
  * fifty: then they miss one by chance less than once in a million times.
  */
 export function seedsMaxOf (mutation: Mutation): number {
-  return 'walk' in mutation ? 1000 : 40
+  return 'model' in mutation ? 1000 : 40
 }
 
 export function finderOf (mutation: Mutation): string {
-  return 'walk' in mutation ? `walk ${mutation.walk}` : `scenario ${mutation.scenario}`
+  return 'model' in mutation ? `walk ${mutation.model}` : `scenario ${mutation.scenario}`
 }
 
 /**
@@ -22,8 +22,8 @@ export function finderOf (mutation: Mutation): string {
  * @returns the invariant or the walk that reports the bug, or undefined if the seed does not find it
  * @throws Error  the seed fails without the bug too, or the planted code no longer fits the product
  */
-export async function look (seed: number, mutation: Mutation): Promise<string | undefined> {
-  const takeOut = mutation.plant()
+export async function check (seed: number, mutation: Mutation): Promise<string | undefined> {
+  const takeOut = mutation.inject()
   const found = await run(seed, mutation).finally(takeOut)
   // A script that stalls is no verdict of an invariant.
   if (found === undefined || found.by === 'ScriptPlayed') return undefined
@@ -44,9 +44,9 @@ const failsItself = /(Type|Reference)Error.*\n.*\/mutations\//
 const sound = new Set<string>()
 
 async function run (seed: number, mutation: Mutation): Promise<{ by: string, text: string } | undefined> {
-  if ('walk' in mutation) {
-    const text = await walks[mutation.walk](seed)
-    return text === undefined ? undefined : { by: `${mutation.walk}-walk`, text }
+  if ('model' in mutation) {
+    const text = await modelTests[mutation.model](seed)
+    return text === undefined ? undefined : { by: `${mutation.model}-walk`, text }
   }
   const { error } = await runSeed(seed, { scenario: scenarios[mutation.scenario] })
   if (error === undefined) return undefined
@@ -57,7 +57,7 @@ async function run (seed: number, mutation: Mutation): Promise<{ by: string, tex
 /** Tries seeds from `first` on. @returns the first one that finds the bug, or undefined if none does */
 export async function search (first: number, mutation: Mutation): Promise<{ seed: number, by: string } | undefined> {
   for (let seed = first; seed < first + seedsMaxOf(mutation); seed++) {
-    const by = await look(seed, mutation)
+    const by = await check(seed, mutation)
     if (by !== undefined) return { seed, by }
   }
   return undefined

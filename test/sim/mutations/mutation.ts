@@ -1,17 +1,17 @@
 /** A planted bug: wraps a method of the product while it is planted, and puts the true one back. */
 import type { ScenarioName } from '../scenarios/all.ts'
-import type { WalkName } from '../walks/all.ts'
+import type { ModelTestName } from '../walks/all.ts'
 
 export type Mutation = {
   readonly name: string
   /** In words, what is wrong then. */
   readonly bug: string
   /** @returns how to take it out again */
-  plant(): () => void
+  inject(): () => void
 } & Finder
 
 /** What finds the bug: a walk of one component, or a scenario of whole brokers. */
-type Finder = { readonly walk: WalkName } | { readonly scenario: ScenarioName }
+type Finder = { readonly model: ModelTestName } | { readonly scenario: ScenarioName }
 
 /** Replaces one method, given the true one. */
 export function override<T extends object, K extends keyof T> (
@@ -41,10 +41,10 @@ export function overrideGetter<T extends object, K extends keyof T> (
 }
 
 /** Plants something only for the time of each call of one method. */
-export function overrideWithin<T extends object> (prototype: T, name: keyof T, plant: () => () => void): () => void {
+export function overrideWithin<T extends object> (prototype: T, name: keyof T, inject: () => () => void): () => void {
   return override(prototype, name, truth =>
     function (this: T, ...args: unknown[]) {
-      const takeOut = plant()
+      const takeOut = inject()
       try {
         return (truth as (...args: unknown[]) => unknown).apply(this, args)
       } finally {

@@ -10,8 +10,8 @@ import { BusyRows } from '../../../src/actors/pending/busy-rows.ts'
 import { Deliveries } from '../../../src/actors/pending/deliveries.ts'
 import { HalfMessages } from '../../../src/actors/pending/half-messages.ts'
 import { KeptFiles } from '../../../src/actors/pending/kept-files.ts'
-import { LogFold } from '../../../src/actors/pending/log-fold.ts'
-import { Room } from '../../../src/actors/pending/room.ts'
+import { LogReplay } from '../../../src/actors/pending/log-fold.ts'
+import { DiskSpace } from '../../../src/actors/pending/room.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
 import { Log } from '../../../src/log/log.ts'
@@ -21,12 +21,12 @@ import { BrokerClock } from '../broker-clock.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
-export const ordinaryLife: readonly Mutation[] = [
+export const normalOperation: readonly Mutation[] = [
   {
     name: 'doubt-twice',
     bug: 'a half message that the wheel names twice in a turn gets two entries that put it in doubt',
     scenario: 'wheel-repeats',
-    plant: () => override(HalfMessages.prototype, 'due', truth =>
+    inject: () => override(HalfMessages.prototype, 'due', truth =>
       function (this: HalfMessages, rows, ...rest) {
         truth.call(this, rows, ...rest)
         const repeated = rows.filter((row, index) => rows.indexOf(row) < index)
@@ -42,14 +42,14 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'take-late-end',
     bug: 'a new coordinator accepts requests on connections that the producer has given up under its predecessor',
     scenario: 'late-end',
-    plant: () => overrideGetter(LogEntries.prototype, 'end', () => () => 0 as Offset)
+    inject: () => overrideGetter(LogEntries.prototype, 'end', () => () => 0 as Offset)
   },
   {
     name: 'serve-while-loading',
     bug: 'the job queue begins with a store that its file of rows replaces a moment later',
     scenario: 'idle-queue',
-    plant: () => override(LogFold.prototype, 'hasReached', () =>
-      function (this: LogFold, offset) {
+    inject: () => override(LogReplay.prototype, 'hasReached', () =>
+      function (this: LogReplay, offset) {
         return this.store.end >= offset
       })
   },
@@ -57,7 +57,7 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'acknowledge-pause-early',
     bug: 'a change of a pause is acknowledged before it is committed',
     scenario: 'stalled-queue',
-    plant: () => override(Pauses.prototype, 'ask', ask =>
+    inject: () => override(Pauses.prototype, 'handle', ask =>
       function (this: Pauses, request, out) {
         const undo = override(JobEntries.prototype, 'change', truth =>
           function (this: JobEntries, row, columns, done) {
@@ -72,21 +72,21 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'begin-ttr-early',
     bug: 'the time of a worker begins with the last request before the commit of its reservation',
     scenario: 'stalled-queue',
-    plant: () => {
-      let [askedMs, nowMs] = [0, 0]
+    inject: () => {
+      let [requestedMs, nowMs] = [0, 0]
       return undoAll(
         override(Partition.prototype, 'receive', truth =>
           function (this: Partition, message, out, now) {
             nowMs = now
             truth.call(this, message, out, now)
           }),
-        overrideWithin(JobQueue.prototype, 'ask', () => () => {
-          askedMs = nowMs
+        overrideWithin(JobQueue.prototype, 'handle', () => () => {
+          requestedMs = nowMs
         }),
         override(Reservations.prototype, 'restart', () => () => {}),
         override(Reservations.prototype, 'set', truth =>
           function (this: Reservations, row, id, token, deadlineMs) {
-            truth.call(this, row, id, token, deadlineMs - (nowMs - askedMs))
+            truth.call(this, row, id, token, deadlineMs - (nowMs - requestedMs))
           })
       )
     }
@@ -95,19 +95,19 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'deliver-by-pieces',
     bug: 'deliveries begin while the wheel has named only a part of the messages that are due',
     scenario: 'same-time',
-    plant: () => override(Deliveries.prototype, 'expectMore', () => () => {})
+    inject: () => override(Deliveries.prototype, 'expectMore', () => () => {})
   },
   {
     name: 'delete-before-snapshot',
     bug: 'deleted files are removed before a snapshot has the messages that deduplication remembers',
     scenario: 'repeat-after-deletion',
-    plant: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
+    inject: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
   },
   {
     name: 'restart-timeouts',
     bug: 'a new coordinator gives each open transaction its whole timeout again',
     scenario: 'abandoned-transactions',
-    plant: () =>
+    inject: () =>
       overrideWithin(
         TransactionCoordinator.prototype,
         'led',
@@ -118,23 +118,23 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'deliver-below-floor',
     bug: 'deliveries go on until the disk is full',
     scenario: 'full-disk-deliveries',
-    plant: () =>
+    inject: () =>
       undoAll(
-        overrideGetter(Room.prototype, 'isShortForDeliveries', () => () => false),
-        overrideGetter(Room.prototype, 'allowsDelivery', () => () => true)
+        overrideGetter(DiskSpace.prototype, 'isShortForDeliveries', () => () => false),
+        overrideGetter(DiskSpace.prototype, 'allowsDelivery', () => () => true)
       )
   },
   {
     name: 'keep-unsynced-files',
     bug: 'with the flush mode os, files whose messages were carried wait for a sync that never comes',
     scenario: 'idle-messages',
-    plant: () => overrideGetter(KeptFiles.prototype, 'needsSync', () => () => false)
+    inject: () => overrideGetter(KeptFiles.prototype, 'needsSync', () => () => false)
   },
   {
     name: 'share-every-start',
     bug: "a leader writes down each move of its log's start, also the expiry of the last such batch",
     scenario: 'idle-with-short-retention',
-    plant: () =>
+    inject: () =>
       overrideWithin(
         Deletions.prototype,
         'share',
@@ -149,13 +149,13 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'keep-large-segments',
     bug: 'the log of a coordinator shrinks only when a segment of the usual size is full',
     scenario: 'idle-coordinators',
-    plant: () => override(Log.prototype, 'endSegment', () => () => {})
+    inject: () => override(Log.prototype, 'endSegment', () => () => {})
   },
   {
     name: 'snapshot-only-when-synced',
     bug: 'a replica saves a snapshot only at a moment when its disk has the whole log',
     scenario: 'slow-controller',
-    plant: () => override(Log.prototype, 'checkpoint', truth =>
+    inject: () => override(Log.prototype, 'checkpoint', truth =>
       function (this: Log, out, states) {
         truth.call(this, out, this.durableEndOffset < this.logEndOffset ? undefined : states)
       })

@@ -1,18 +1,18 @@
 /** Messages are delivered too early, twice, or though they were cancelled. */
 import { BusyRows } from '../../../src/actors/pending/busy-rows.ts'
 import { Deliveries } from '../../../src/actors/pending/deliveries.ts'
-import { LogFold } from '../../../src/actors/pending/log-fold.ts'
+import { LogReplay } from '../../../src/actors/pending/log-fold.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
 import { Log } from '../../../src/log/log.ts'
 import { TimingWheel } from '../../../src/runtime/timing-wheel.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 
-export const deliverBeforeFold: Mutation = {
+export const deliverBeforeReplay: Mutation = {
   name: 'deliver-before-fold',
   bug: 'a new leader delivers messages before it has taken in all of its log',
   scenario: 'slow-replay',
-  plant: () => {
+  inject: () => {
     // While it looks where its lead begins, the log seems to be empty.
     let isLooking = false
     const takeOut = [
@@ -22,8 +22,8 @@ export const deliverBeforeFold: Mutation = {
           truth.call(this, out, now)
           isLooking = false
         }),
-      override(LogFold.prototype, 'advance', truth =>
-        function (this: LogFold, out) {
+      override(LogReplay.prototype, 'advance', truth =>
+        function (this: LogReplay, out) {
           isLooking = false
           truth.call(this, out)
         }),
@@ -42,14 +42,14 @@ export const deliverForOldLead: Mutation = {
   name: 'deliver-for-old-lead',
   bug: 'a delivery whose messages were read in an earlier lead goes on in the next one',
   scenario: 'slow-deliveries',
-  plant: () => override(Deliveries.prototype, 'stop', () => () => {})
+  inject: () => override(Deliveries.prototype, 'stop', () => () => {})
 }
 
 export const pickWithoutMark: Mutation = {
   name: 'pick-without-mark',
   bug: 'a message that is being delivered is busy from the append on, not from the moment at which it is picked',
   scenario: 'slow-deliveries',
-  plant: () => {
+  inject: () => {
     let picked: Array<() => void> | undefined
     const takeOut = [
       override(Deliveries.prototype, 'advance', truth =>
@@ -89,7 +89,7 @@ export const deliverByTicks: Mutation = {
   name: 'deliver-by-ticks',
   bug: 'whether a message is due is looked at in ticks of 10 ms',
   scenario: 'deliveries',
-  plant: () => {
+  inject: () => {
     const takeOut = [
       override(TimingWheel.prototype, 'insert', truth =>
         function (this: TimingWheel, owner, row, due) {

@@ -9,13 +9,13 @@ import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 
-export const ignoreCarried: Mutation = {
+export const ignoreRelocated: Mutation = {
   name: 'ignore-carried',
   bug: 'a message that was written again is passed over where its first place is not in the log any more',
   scenario: 'short-retention',
-  plant: () => override(Rows.prototype, 'set', truth =>
+  inject: () => override(Rows.prototype, 'set', truth =>
     function (this: Rows, id, columns, place) {
-      const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.carried &&
+      const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.relocated &&
         this.find(id) === -1
       return isPassedOver ? 0 : truth.call(this, id, columns, place)
     })
@@ -25,14 +25,14 @@ export const removeBodies: Mutation = {
   name: 'remove-bodies',
   bug: 'files with pending messages are removed when readers need them no more',
   scenario: 'deliveries',
-  plant: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
+  inject: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
 }
 
 export const splitJoined: Mutation = {
   name: 'split-joined',
   bug: 'a file of rows begins between a joined entry and the batch that it belongs to',
   scenario: 'deliveries',
-  plant: () =>
+  inject: () =>
     overrideGetter(PendingStore.prototype, 'settledEnd', () =>
       function (this: PendingStore) {
         return this.end
@@ -43,7 +43,7 @@ export const forgetPutSequences: Mutation = {
   name: 'forget-put-sequences',
   bug: 'followers do not note the sequence of a batch in which all messages are delayed',
   scenario: 'deliveries',
-  plant: () =>
+  inject: () =>
     override(PartitionState.prototype, 'put', () =>
       function (this: PartitionState, _batch, offset) {
         this.pendingFrom ??= offset as Offset
@@ -54,7 +54,7 @@ export const leaveOutFiller: Mutation = {
   name: 'leave-out-filler',
   bug: 'a reader gets nothing where only hidden batches are left',
   scenario: 'deliveries',
-  plant: () =>
+  inject: () =>
     override(
       SegmentReader.prototype,
       'read',

@@ -8,11 +8,11 @@ export const readUnconfirmedOffsets: Mutation = {
   name: 'read-unconfirmed-offsets',
   bug: 'a coordinator answers a fetch of offsets without asking a majority whether it still leads',
   scenario: 'stale-coordinators',
-  plant: () => {
+  inject: () => {
     const takeOut = [
       override(StateMachineHost.prototype, 'read', () => (current, out) => current(true, out)),
       // Whoever is cut off waits for the controller too, mostly until he is deposed.
-      override(CurrentMetadata.prototype, 'answer', () => ({ replyTo, correlation }, out) => {
+      override(CurrentMetadata.prototype, 'respond', () => ({ replyTo, correlation }, out) => {
         out.tell<MetadataRead>(replyTo, {
           kind: 'metadata-read',
           correlation,

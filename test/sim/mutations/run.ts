@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util'
 import { mutationOf, mutations } from './all.ts'
-import { finderOf, look, search, seedsMaxOf } from './look.ts'
+import { finderOf, check, search, seedsMaxOf } from './look.ts'
 import type { Mutation } from './mutation.ts'
 
 const { values } = parseArgs({
@@ -48,7 +48,7 @@ async function findOnce (mutation: Mutation): Promise<Result> {
 async function measure (mutation: Mutation, seeds: number): Promise<Result> {
   const finds: string[] = []
   for (let seed = from; seed < from + seeds; seed++) {
-    const by = await look(seed, mutation)
+    const by = await check(seed, mutation)
     if (by !== undefined) finds.push(by)
   }
   return { isFound: finds.length > 0, text: `${finds.length} of ${seeds} seeds (${[...new Set(finds)].join(', ')})` }

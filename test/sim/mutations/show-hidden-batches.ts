@@ -5,5 +5,5 @@ export const showHiddenBatches: Mutation = {
   name: 'show-hidden-batches',
   bug: 'clients are given what only brokers read',
   scenario: 'crashing-leaders',
-  plant: () => override(ReadableLog.prototype, 'read', () => ReadableLog.prototype.readStored)
+  inject: () => override(ReadableLog.prototype, 'read', () => ReadableLog.prototype.readStored)
 }

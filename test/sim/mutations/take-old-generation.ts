@@ -5,7 +5,7 @@ export const takeOldGeneration: Mutation = {
   name: 'take-old-generation',
   bug: 'a member commits offsets for the partitions of an older generation',
   scenario: 'rebalances',
-  plant: () => override(Group.prototype, 'checkCommit', truth =>
+  inject: () => override(Group.prototype, 'checkCommit', truth =>
     function (this: Group, request, now) {
       return truth.call(this, { ...request, generation: request.generation < 0 ? -1 : this.generation }, now)
     })

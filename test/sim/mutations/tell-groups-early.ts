@@ -26,14 +26,14 @@ export const tellGenerationEarly: Mutation = {
   name: 'tell-generation-early',
   bug: 'members are told of a generation before it is in the log',
   scenario: 'stale-coordinators',
-  plant: () => tellBeforeLog('group')
+  inject: () => tellBeforeLog('group')
 }
 
 export const acknowledgeCommitEarly: Mutation = {
   name: 'acknowledge-commit-early',
   bug: 'a commit of offsets is acknowledged before it is in the log',
   scenario: 'changing-coordinators',
-  plant: () => tellBeforeLog('offsets')
+  inject: () => tellBeforeLog('offsets')
 }
 
 interface Waiting {
@@ -46,7 +46,7 @@ export const releaseByWatermark: Mutation = {
   bug:
     'who waits at a deposed coordinator is told of success when the high watermark of the next one passes the offset',
   scenario: 'changing-coordinators',
-  plant: () => {
+  inject: () => {
     const waiting = new WeakMap<object, Waiting[]>()
     const takeOut = [
       override(LogEntries.prototype, 'add', truth =>

@@ -1,6 +1,6 @@
 /** Transactions come apart, or their ends go wrong. */
 import { Group } from '../../../src/actors/groups/group.ts'
-import { PendingOffsets } from '../../../src/actors/groups/pending-offsets.ts'
+import { StagedOffsets } from '../../../src/actors/groups/pending-offsets.ts'
 import { Endings } from '../../../src/actors/transactions/endings.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
 import { Joins } from '../../../src/actors/partition/joins.ts'
@@ -18,32 +18,32 @@ export const repeatMarkers: Mutation = {
   name: 'repeat-markers',
   bug: 'a partition does not know by its number a marker that comes again',
   scenario: 'transactions-without-partition',
-  plant: () => override(ProducerState.prototype, 'endedOf', () => () => undefined)
+  inject: () => override(ProducerState.prototype, 'endedOf', () => () => undefined)
 }
 
 export const keepCutMarkers: Mutation = {
   name: 'keep-cut-markers',
   bug: 'a marker that was cut off still ends its transaction',
-  walk: 'transactions',
-  plant: () => override(Transactions.prototype, 'truncate', () => () => {})
+  model: 'transactions',
+  inject: () => override(Transactions.prototype, 'truncate', () => () => {})
 }
 
 export const forgetEarlierAborted: Mutation = {
   name: 'forget-earlier-aborted',
   bug: 'a read that begins in the middle of an aborted transaction gives the rest of it',
   scenario: 'transactions-without-partition',
-  plant: () => override(AbortedRanges.prototype, 'touching', truth =>
+  inject: () => override(AbortedRanges.prototype, 'touching', truth =>
     function (this: AbortedRanges, start, end, max) {
-      const answer = truth.call(this, start, end, max)
-      return { ...answer, ranges: answer.ranges.filter(({ first }) => first >= start) }
+      const response = truth.call(this, start, end, max)
+      return { ...response, ranges: response.ranges.filter(({ first }) => first >= start) }
     })
 }
 
 export const forgetAbortedFiles: Mutation = {
   name: 'forget-aborted-files',
   bug: 'a snapshot does not say for which segments a file has what was aborted',
-  walk: 'aborted',
-  plant: () => override(Transactions.prototype, 'snapshot', truth =>
+  model: 'aborted',
+  inject: () => override(Transactions.prototype, 'snapshot', truth =>
     function (this: Transactions, isWhole) {
       const [settledEnd, transactions, aborted, filedEnd] = truth.call(this, isWhole)
       return [settledEnd, transactions, aborted, filedEnd, []]
@@ -53,8 +53,8 @@ export const forgetAbortedFiles: Mutation = {
 export const goOnWithoutMarkers: Mutation = {
   name: 'go-on-without-markers',
   bug: 'a partition whose log has lost the end of transactions does not begin anew',
-  walk: 'aborted',
-  plant: () => override(PartitionState.prototype, 'truncate', truth =>
+  model: 'aborted',
+  inject: () => override(PartitionState.prototype, 'truncate', truth =>
     function (this: PartitionState, end) {
       truth.call(this, end)
       this.isOutdated = false
@@ -65,7 +65,7 @@ export const forgetMarkerNumbers: Mutation = {
   name: 'forget-marker-numbers',
   bug: 'a snapshot does not say which transactions of a producer have ended',
   scenario: 'transactions-without-partition',
-  plant: () => override(ProducerState.prototype, 'snapshot', truth =>
+  inject: () => override(ProducerState.prototype, 'snapshot', truth =>
     function (this: ProducerState, below) {
       const [forgotten, ...rows] = decode<[number, ...unknown[][]]>(truth.call(this, below))
       return encode([forgotten, ...rows.map(row => row.slice(0, 5))])
@@ -76,7 +76,7 @@ export const followWithoutMarkers: Mutation = {
   name: 'follow-without-markers',
   bug: 'followers do not note the ends of transactions',
   scenario: 'transactions-without-partition',
-  plant: () => override(PartitionState.prototype, 'apply', truth =>
+  inject: () => override(PartitionState.prototype, 'apply', truth =>
     function (this: PartitionState, batch) {
       if (!isMarker(batch, 0)) truth.call(this, batch)
     })
@@ -86,14 +86,14 @@ export const tellIdentityEarly: Mutation = {
   name: 'tell-identity-early',
   bug: 'a producer is told its identity before that is in the log',
   scenario: 'transactions-without-coordinator',
-  plant: () => tellBeforeLog('producer')
+  inject: () => tellBeforeLog('producer')
 }
 
 export const leaveTransactionsOpen: Mutation = {
   name: 'leave-transactions-open',
   bug: 'a new coordinator does not go on with the ends of its predecessor',
   scenario: 'transactions-without-coordinator',
-  plant: () =>
+  inject: () =>
     override(TransactionCoordinator.prototype, 'led', truth =>
       function (this: TransactionCoordinator, out, now) {
         const restore = override(Endings.prototype, 'begin', () => () => {})
@@ -105,8 +105,8 @@ export const leaveTransactionsOpen: Mutation = {
 export const trustOldYes: Mutation = {
   name: 'trust-old-yes',
   bug: "a partition takes a coordinator's yes to a transaction that has ended meanwhile",
-  walk: 'joins',
-  plant: () => override(Joins.prototype, 'answered', truth =>
+  model: 'joins',
+  inject: () => override(Joins.prototype, 'onReply', truth =>
     function (this: Joins, reply, out, now) {
       const restore = override(ProducerState.prototype, 'endedOf', () => () => undefined)
       const isTaken = truth.call(this, reply, out, now)
@@ -119,14 +119,14 @@ export const fetchPendingOffsets: Mutation = {
   name: 'fetch-pending-offsets',
   bug: 'whoever asks for the offsets of a group does not wait for a transaction that has newer ones',
   scenario: 'chain',
-  plant: () => override(PendingOffsets.prototype, 'hasPartition', () => () => false)
+  inject: () => override(StagedOffsets.prototype, 'hasPartition', () => () => false)
 }
 
 export const takeOffsetsOfOthers: Mutation = {
   name: 'take-offsets-of-others',
   bug: 'a transaction commits offsets for partitions that another member has now',
   scenario: 'chain',
-  plant: () => override(Group.prototype, 'checkCommit', truth =>
+  inject: () => override(Group.prototype, 'checkCommit', truth =>
     function (this: Group, request, now, isPart) {
       return isPart === true ? ErrorCode.NONE : truth.call(this, request, now, isPart)
     })

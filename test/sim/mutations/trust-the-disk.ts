@@ -7,8 +7,8 @@ import { override, type Mutation } from './mutation.ts'
 export const trustUnsynced: Mutation = {
   name: 'trust-unsynced',
   bug: 'after a loss of power a log is trusted as far as it was written, not as far as it was synced',
-  walk: 'log',
-  plant: () =>
+  model: 'log',
+  inject: () =>
     override(
       Log,
       'open',
@@ -19,15 +19,15 @@ export const trustUnsynced: Mutation = {
 export const keepFailedFile: Mutation = {
   name: 'keep-failed-file',
   bug: 'a log goes on in the file whose sync has failed',
-  walk: 'log',
-  plant: () => override(LogFiles.prototype, 'repair', () => LogFiles.prototype.clear)
+  model: 'log',
+  inject: () => override(LogFiles.prototype, 'repair', () => LogFiles.prototype.clear)
 }
 
 export const loseVoteInRewrite: Mutation = {
   name: 'lose-vote-in-rewrite',
   bug: 'the file of votes is written anew, and the folder that names it is not synced: the old file may come back',
-  walk: 'votes',
-  plant: () => override(HardStateStore, 'open', truth => async (disk, folder) => {
+  model: 'votes',
+  inject: () => override(HardStateStore, 'open', truth => async (disk, folder) => {
     let isOpen = false
     const store = await truth.call(
       HardStateStore,

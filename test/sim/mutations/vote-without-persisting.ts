@@ -5,6 +5,6 @@ export const voteWithoutPersisting: Mutation = {
   name: 'vote-without-persisting',
   bug: 'terms and votes are called durable and are never written',
   scenario: 'crashing-leaders',
-  plant: () =>
+  inject: () =>
     override(HardStateStore.prototype, 'save', () => (_group, _state, saved) => queueMicrotask(() => saved(undefined)))
 }

@@ -1,12 +1,12 @@
 /** All scenarios, by name. */
 import { drills } from './drills.ts'
-import { ordinaryLife } from './ordinary-life.ts'
+import { normalOperation } from './ordinary-life.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 
-export type ScenarioName = keyof typeof drills | keyof typeof ordinaryLife | keyof typeof regressions
+export type ScenarioName = keyof typeof drills | keyof typeof normalOperation | keyof typeof regressions
 
-export const scenarios: Readonly<Record<ScenarioName, Scenario>> = { ...regressions, ...ordinaryLife, ...drills }
+export const scenarios: Readonly<Record<ScenarioName, Scenario>> = { ...regressions, ...normalOperation, ...drills }
 
 /** @throws Error  there is none of that name */
 export function scenarioOf (name: string): Scenario {

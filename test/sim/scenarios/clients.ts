@@ -18,7 +18,7 @@ export const jobs: JobsShape = { putters: 1, workers: 4, ttrMsMax: 2000, pauseMs
 export const delays: DelaysShape = {
   partitions: 1,
   producers: [true, true],
-  askers: 2,
+  requesters: 2,
   pauseMs: 120,
   bodiesMs: 0,
   wheelRepeats: false,
@@ -37,7 +37,7 @@ export const transactions: TransactionsShape = {
   copiers: 0,
   restless: false,
   epochMax: 32_766,
-  questionsMax: 1000,
+  requestsMax: 1000,
   timeoutMs: 4000,
   changePauseMs: 3000,
   absenceMax: 1.5,

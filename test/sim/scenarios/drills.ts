@@ -101,7 +101,7 @@ export const drills = {
   'slow-replay': {
     story: 'all brokers start again with slow disks, so that a leader is elected before it has replayed its log',
     subject: 'delays',
-    shape: { ...quiet, delays: { ...delays, askers: 0 }, diskMs: 10 },
+    shape: { ...quiet, delays: { ...delays, requesters: 0 }, diskMs: 10 },
     script: [{ waitMs: 3000 }, ...times(3, { fault: 'blackout', on: 'leader' }, { waitMs: 3000 })]
   },
   'slow-deliveries': {
@@ -116,7 +116,7 @@ export const drills = {
     shape: {
       ...quiet,
       brokers: 4,
-      delays: { ...delays, askers: 1, pauseMs: 400, retention: { name: 'retention.bytes', value: '2048' } }
+      delays: { ...delays, requesters: 1, pauseMs: 400, retention: { name: 'retention.bytes', value: '2048' } }
     },
     script: [{ waitMs: 14_000 }, { moveTo: ['spare', 'first', 'second'] }, { waitMs: 1000 }]
   },

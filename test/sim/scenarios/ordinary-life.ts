@@ -5,25 +5,25 @@ import { type Scenario, type Step, times } from './scenario.ts'
 /** The lead goes away from the first leader, and comes back to the same process. */
 const handOverAndBack = (waitMs: number): Step[] => [{ handTo: 'second' }, { waitMs }, { handTo: 'first' }, { waitMs }]
 
-export const ordinaryLife = {
+export const normalOperation = {
   'wheel-repeats': {
     story: 'the timing wheel names rows twice while half messages are checked and put in doubt',
     shape: {
       ...quiet,
       ...alone,
-      delays: { ...delays, producers: [], askers: 0, wheelRepeats: true, halfChecksMax: 1, bodiesMs: 30 }
+      delays: { ...delays, producers: [], requesters: 0, wheelRepeats: true, halfChecksMax: 1, bodiesMs: 30 }
     },
     script: [{ waitMs: 12_000 }]
   },
   'same-time': {
     story: 'messages that are due at the same time outlast a change of their leader',
     subject: 'delays',
-    shape: { ...quiet, delays: { ...delays, askers: 0, crowded: true } },
+    shape: { ...quiet, delays: { ...delays, requesters: 0, crowded: true } },
     script: [{ waitMs: 2000 }, { fault: 'isolated', on: 'leader', forMs: 1500 }]
   },
   'full-disk-deliveries': {
     story: 'the disk fills up while messages become due, and has space again later',
-    shape: { ...quiet, ...alone, delays: { ...delays, askers: 0, pauseMs: 250, floorBytes: 256 << 10 } },
+    shape: { ...quiet, ...alone, delays: { ...delays, requesters: 0, pauseMs: 250, floorBytes: 256 << 10 } },
     script: [{ waitMs: 5000 }, { fault: 'full-disk', on: 'first', strength: 0, forMs: 7000 }]
   },
   'stalled-queue': {
@@ -66,7 +66,7 @@ export const ordinaryLife = {
   },
   'idle-messages': {
     story: 'a few messages wait for a month among many that were delivered, and the topic is idle for a week',
-    shape: { ...quiet, ...alone, ages: true, flush: 'os', delays: { ...delays, askers: 0 } },
+    shape: { ...quiet, ...alone, ages: true, flush: 'os', delays: { ...delays, requesters: 0 } },
     script: [{ waitMs: 8000 }]
   },
   'idle-with-short-retention': {
@@ -74,13 +74,13 @@ export const ordinaryLife = {
     shape: {
       ...quiet,
       ages: true,
-      delays: { ...delays, askers: 0, retention: { name: 'retention.ms', value: '1000' } }
+      delays: { ...delays, requesters: 0, retention: { name: 'retention.ms', value: '1000' } }
     },
     script: [{ waitMs: 500 }]
   },
   'idle-without-messages': {
     story: 'a topic with delays has no delayed message when the clocks step ahead',
-    shape: { ...quiet, ...alone, ages: true, delays: { ...delays, producers: [], askers: 0, pauseMs: 1000 } },
+    shape: { ...quiet, ...alone, ages: true, delays: { ...delays, producers: [], requesters: 0, pauseMs: 1000 } },
     script: []
   },
   'idle-coordinators': {

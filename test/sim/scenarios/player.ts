@@ -52,10 +52,10 @@ export class Player {
 
   #findSubject (): void {
     const { client, subject } = this.#options
-    const look = (): void => {
-      if (subject() === undefined) client.refresh(look)
+    const check = (): void => {
+      if (subject() === undefined) client.refresh(check)
     }
-    look()
+    check()
     this.#until('the subject exists', () => subject() !== undefined)
     this.#group = subject()!
     // The first leader may hand over to the preferred one, and clients introduce themselves.
@@ -64,7 +64,7 @@ export class Player {
 
   #playAll (steps: readonly Step[]): void {
     for (const step of steps) {
-      this.#wait(jitterMs * this.#field.chance.next())
+      this.#wait(jitterMs * this.#field.random.next())
       if ('fault' in step) this.#strike(step)
       else if ('moveTo' in step) this.#move(step)
       else if ('handTo' in step) this.#handOver(this.#brokerOf(step.handTo))

@@ -5,7 +5,7 @@
 import { fileAborted, filingPace } from '../../../src/actors/partition/aborted-filing.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
@@ -31,7 +31,7 @@ const directory = '/data/topics/t-0'
 const steps = 80
 const producers = 4
 
-class AbortedFilesWalk {
+class AbortedFilesModel {
   readonly #draws: Draws
   readonly #config
   #disk: FaultyDisk
@@ -48,7 +48,7 @@ class AbortedFilesWalk {
 
   constructor (seed: number) {
     const draws = this.#draws = new Draws(seed)
-    this.#disk = new FaultyDisk({ chance: seededChance(seed + 1e6) })
+    this.#disk = new FaultyDisk({ random: seededRandom(seed + 1e6) })
     this.#config = {
       segmentBytesMax: draws.pick([300, 700, 3000]),
       indexIntervalBytes: draws.pick([64, 300]),
@@ -94,17 +94,17 @@ class AbortedFilesWalk {
       if (base >= settledEnd && (marker === 'abort' || mine.length > 1)) unsettled = Math.min(unsettled, mine[0]!.base)
       open.delete(producerId)
     }
-    const stableEnd = Math.min(this.#settled, unsettled, ...[...open.values()].map(([first]) => first!.base))
-    const found = transactions?.stableEnd(this.#settled) ?? this.#settled
-    if (found !== stableEnd) return `the stable end is ${stableEnd}, and counts as ${found}`
-    if (stableEnd <= log.logStartOffset) return undefined
-    const from = log.logStartOffset + this.#draws.below(stableEnd - log.logStartOffset)
+    const lastStableOffset = Math.min(this.#settled, unsettled, ...[...open.values()].map(([first]) => first!.base))
+    const found = transactions?.lastStableOffset(this.#settled) ?? this.#settled
+    if (found !== lastStableOffset) return `the stable end is ${lastStableOffset}, and counts as ${found}`
+    if (lastStableOffset <= log.logStartOffset) return undefined
+    const from = log.logStartOffset + this.#draws.below(lastStableOffset - log.logStartOffset)
     const wanted = this.#entries.filter(entry =>
-      isFor.get(entry) === true && entry.end > from && entry.end <= stableEnd
+      isFor.get(entry) === true && entry.end > from && entry.end <= lastStableOffset
     )
-    const seen = await this.#read(from, stableEnd)
+    const seen = await this.#read(from, lastStableOffset)
     const bases = wanted.map(({ base }) => base).join(' ')
-    return seen === bases ? undefined : `from ${from} to ${stableEnd} readers get ${seen}, not ${bases}`
+    return seen === bases ? undefined : `from ${from} to ${lastStableOffset} readers get ${seen}, not ${bases}`
   }
 
   async #read (from: number, end: number): Promise<string> {
@@ -309,11 +309,11 @@ class AbortedFilesWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkAbortedFiles (seed: number): Promise<string | undefined> {
+export async function runAbortedFilesModel (seed: number): Promise<string | undefined> {
   const { rangesMax } = filingPace
   filingPace.rangesMax = 5
-  const walk = new AbortedFilesWalk(seed)
-  const problem = await walk.run().catch((error: unknown) => String((error as Error).stack ?? error))
+  const model = new AbortedFilesModel(seed)
+  const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
   filingPace.rangesMax = rangesMax
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-40).join('; ')}`
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-40).join('; ')}`
 }

@@ -82,7 +82,7 @@ class World {
   /** Who was given an identity. */
   readonly #given = new Map<string, number>()
   /** What producers were told of their transactions. */
-  readonly #told = new Map<number, 'committed' | 'aborted'>()
+  readonly #observed = new Map<number, 'committed' | 'aborted'>()
   readonly #markers = new Map<string, boolean>()
   /** On their way for long: requests, with nobody who waits for an answer, and markers. */
   #late: Array<() => void> = []
@@ -97,7 +97,7 @@ class World {
     this.#changes = draws.once(2)
     this.kit = new TransactionKit({
       config: { epochMax: draws.pick([0, 1, 2, 100]), waitingMax: draws.pick([3, 100]) },
-      limits: { questionsMax: draws.pick([1, 3, 100]), markersMax: draws.pick([1, 10]) }
+      limits: { requestsMax: draws.pick([1, 3, 100]), markersMax: draws.pick([1, 10]) }
     })
     this.kit.participant = undefined
     this.kit.commits = false
@@ -137,7 +137,7 @@ class World {
   #takeOver (): void {
     const kept = this.#draws.below(this.kit.log.pending.length + 1)
     this.deeds.push(`take over, keep ${kept} of ${this.kit.log.pending.length}`)
-    for (const { to, markers } of this.kit.questions) this.#lateMarkers[Number(to.split('-')[1])]!.push(...markers)
+    for (const { to, markers } of this.kit.requests) this.#lateMarkers[Number(to.split('-')[1])]!.push(...markers)
     // A new coordinator does not know the newest connections.
     this.#late = []
     this.kit.takeOver(kept)
@@ -145,19 +145,19 @@ class World {
 
   /** Some of the markers that are on their way arrive, and some of their answers. */
   #deliver (): void {
-    if (this.kit.questions.length === 0) return
-    const question = this.#draws.pick(this.kit.questions)
-    const partition = Number(question.to.split('-')[1])
-    for (const { producerId, number, isCommit } of question.markers) {
+    if (this.kit.requests.length === 0) return
+    const request = this.#draws.pick(this.kit.requests)
+    const partition = Number(request.to.split('-')[1])
+    for (const { producerId, number, isCommit } of request.markers) {
       const key = `${producerId}/${number}`
       if ((this.#markers.get(key) ?? isCommit) !== isCommit) throw new Error(`two outcomes of transaction ${number}`)
       this.#markers.set(key, isCommit)
     }
     const fate = this.#draws.below(10)
-    if (fate < 8) { for (const marker of question.markers) this.#partitions[partition]!.end(marker) }
-    else if (fate === 8) this.#lateMarkers[partition]!.push(...question.markers)
-    if (fate < 7) this.kit.reply(question)
-    else this.kit.reply(question, { kind: 'undeliverable', reason: 'expired' } as Omit<Reply, 'correlation'>)
+    if (fate < 8) { for (const marker of request.markers) this.#partitions[partition]!.end(marker) }
+    else if (fate === 8) this.#lateMarkers[partition]!.push(...request.markers)
+    if (fate < 7) this.kit.reply(request)
+    else this.kit.reply(request, { kind: 'undeliverable', reason: 'expired' } as Omit<Reply, 'correlation'>)
   }
 
   // ---- producers
@@ -165,10 +165,10 @@ class World {
   #goOn (producer: Producer): void {
     const { under } = producer
     if (under === undefined) return this.#ask(producer, this.#next(producer))
-    const answer = this.kit.answers.get(under.correlation)
-    if (answer !== undefined) {
+    const response = this.kit.replies.get(under.correlation)
+    if (response !== undefined) {
       producer.under = undefined
-      this.#hear(producer, under.deed, answer)
+      this.#hear(producer, under.deed, response)
     } else if (this.#draws.once(6)) {
       producer.connection = ++this.#connection
       this.#ask(producer, under.deed)
@@ -217,14 +217,14 @@ class World {
     } else producer.under = { deed, correlation: send() }
   }
 
-  #hear (producer: Producer, deed: Deed, answer: TransactionReply): void {
-    const { errorCode } = answer.kind as string === 'undeliverable'
+  #hear (producer: Producer, deed: Deed, response: TransactionReply): void {
+    const { errorCode } = response.kind as string === 'undeliverable'
       ? { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
-      : answer as { errorCode: number }
+      : response as { errorCode: number }
     this.deeds.push(`${producer.name} hears ${errorCode} of ${deed.kind}`)
     switch (errorCode) {
       case ErrorCode.NONE:
-        return this.#succeed(producer, deed, answer)
+        return this.#succeed(producer, deed, response)
       case ErrorCode.NETWORK_EXCEPTION:
         producer.connection = ++this.#connection
         return this.#ask(producer, deed)
@@ -246,27 +246,27 @@ class World {
     }
   }
 
-  #succeed (producer: Producer, deed: Deed, answer: TransactionReply): void {
-    if (answer.kind === 'producer-ready' || answer.kind === 'transaction-decided') {
+  #succeed (producer: Producer, deed: Deed, response: TransactionReply): void {
+    if (response.kind === 'producer-ready' || response.kind === 'transaction-decided') {
       if (deed.kind === 'end') this.#end(producer, deed.isCommit ? 'committed' : 'aborted')
       else this.#end(producer, 'aborted')
-      producer.identity = { producerId: answer.producerId, epoch: answer.epoch }
-      const key = `${answer.producerId}/${answer.epoch}`
+      producer.identity = { producerId: response.producerId, epoch: response.epoch }
+      const key = `${response.producerId}/${response.epoch}`
       if ((this.#given.get(key) ?? producer.name) !== producer.name) {
         throw new Error(`${key} was given to ${this.#given.get(key)} and ${producer.name}`)
       }
       this.#given.set(key, producer.name)
-    } else if (answer.kind === 'transaction-joined' && 'partition' in deed) {
-      if (answer.missing.length > 0) producer.mustAbort = true
+    } else if (response.kind === 'transaction-joined' && 'partition' in deed) {
+      if (response.missing.length > 0) producer.mustAbort = true
       else if (deed.kind === 'add') producer.joined.push(deed.partition)
-      else if (this.#partitions[deed.partition]!.write(producer.identity, producer.tag, answer.number)) {
+      else if (this.#partitions[deed.partition]!.write(producer.identity, producer.tag, response.number)) {
         producer.joined.push(deed.partition)
       }
     }
   }
 
   #end (producer: Producer, outcome: 'committed' | 'aborted' | undefined): void {
-    if (producer.tag !== 0 && outcome !== undefined) this.#told.set(producer.tag, outcome)
+    if (producer.tag !== 0 && outcome !== undefined) this.#observed.set(producer.tag, outcome)
     producer.tag = 0
     producer.joined = []
     producer.mustAbort = false
@@ -280,9 +280,9 @@ class World {
     this.kit.commits = true
     for (let i = 0; i < 100; i++) {
       this.kit.commitAll()
-      for (const question of this.kit.questions) {
-        for (const marker of question.markers) this.#partitions[Number(question.to.split('-')[1])]!.end(marker)
-        this.kit.reply(question)
+      for (const request of this.kit.requests) {
+        for (const marker of request.markers) this.#partitions[Number(request.to.split('-')[1])]!.end(marker)
+        this.kit.reply(request)
       }
       this.kit.advance(2000)
     }
@@ -295,16 +295,16 @@ class World {
       for (const { outcome, tag } of written) outcomes.set(tag, (outcomes.get(tag) ?? new Set()).add(outcome))
     }
     for (const [tag, found] of outcomes) {
-      const told = this.#told.get(tag) ?? [...found][0]!
-      if (found.size > 1 || !found.has(told)) {
-        throw new Error(`a transaction counts as ${told}, and its records are ${[...found].join(' and ')} (${tag})`)
+      const observed = this.#observed.get(tag) ?? [...found][0]!
+      if (found.size > 1 || !found.has(observed)) {
+        throw new Error(`a transaction counts as ${observed}, and its records are ${[...found].join(' and ')} (${tag})`)
       }
     }
   }
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkCoordinator (seed: number): Promise<string | undefined> {
+export async function runCoordinatorModel (seed: number): Promise<string | undefined> {
   const world = new World(new Draws(seed))
   try {
     for (let i = 0; i < steps; i++) world.step()

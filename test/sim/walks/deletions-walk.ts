@@ -18,7 +18,7 @@ interface Request {
   readonly end?: number
 }
 
-class DeletionsWalk {
+class DeletionsModel {
   readonly #draws: Draws
   readonly #synced: boolean
   /** The only voter is to be joined by another, which never comes. */
@@ -124,16 +124,16 @@ class DeletionsWalk {
     let failures = 1
     // A truncation that is not synced may be undone by a loss of power. Then the log counts as damaged, which these replicas cannot repair.
     const fails = (path: string): boolean =>
-      path.endsWith('.log') && node.log.refusal !== 'truncating' && node.log.refusal !== 'broken'
+      path.endsWith('.log') && node.log.rejection !== 'truncating' && node.log.rejection !== 'broken'
     node.disk.fault = (operation, path) => operation === failing && fails(path) && failures-- > 0 ? code : undefined
   }
 
   #collect (): void {
     this.#open = this.#open.filter(request => {
-      const answer = this.#cluster.answer(request.node, request.correlation)
-      if (answer === undefined) return true
-      if (answer.errorCode === 0 && request.value !== undefined) this.#stored.set(answer.baseOffset, request)
-      if (answer.errorCode === 0 && request.end !== undefined) {
+      const response = this.#cluster.respond(request.node, request.correlation)
+      if (response === undefined) return true
+      if (response.errorCode === 0 && request.value !== undefined) this.#stored.set(response.baseOffset, request)
+      if (response.errorCode === 0 && request.end !== undefined) {
         this.#deletedEnd = Math.max(this.#deletedEnd, request.end)
       }
       return false
@@ -191,8 +191,8 @@ class DeletionsWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkDeletions (seed: number): Promise<string | undefined> {
-  const walk = new DeletionsWalk(seed)
-  const problem = await walk.run().catch((error: unknown) => String((error as Error).stack ?? error))
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-14).join('; ')}`
+export async function runDeletionsModel (seed: number): Promise<string | undefined> {
+  const model = new DeletionsModel(seed)
+  const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-14).join('; ')}`
 }

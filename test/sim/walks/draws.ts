@@ -1,21 +1,21 @@
 /** Draws what a walk does next. */
-import { type Chance, seededChance } from '../../../src/base/prng.ts'
+import { type RandomSource, seededRandom } from '../../../src/base/prng.ts'
 
 export class Draws {
-  readonly #chance: Chance
+  readonly #random: RandomSource
 
   constructor (seed: number) {
-    this.#chance = seededChance(seed)
+    this.#random = seededRandom(seed)
   }
 
   below (end: number): number {
-    return Math.floor(this.#chance.next() * end)
+    return Math.floor(this.#random.next() * end)
   }
   pick<T> (items: readonly T[]): T {
     return items[this.below(items.length)]!
   }
   /** True once in `times`, about. */
   once (times: number): boolean {
-    return this.#chance.next() * times < 1
+    return this.#random.next() * times < 1
   }
 }

@@ -88,7 +88,7 @@ class WatchedCluster extends ValuesCluster {
   }
 }
 
-class GroupWalk {
+class GroupModel {
   readonly cluster: WatchedCluster
   readonly #draws: Draws
   readonly deeds: string[] = []
@@ -183,8 +183,8 @@ class GroupWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkGroup (seed: number): Promise<string | undefined> {
-  const walk = new GroupWalk(seed)
-  const problem = await walk.run().catch((error: unknown) => String((error as Error).stack ?? error))
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-12).join('; ')}`
+export async function runGroupModel (seed: number): Promise<string | undefined> {
+  const model = new GroupModel(seed)
+  const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-12).join('; ')}`
 }

@@ -15,7 +15,7 @@ interface Write {
 }
 
 /** @returns what is wrong, and the steps before it; undefined: nothing */
-export async function walkJoins (seed: number): Promise<string | undefined> {
+export async function runJoinsModel (seed: number): Promise<string | undefined> {
   const draws = new Draws(seed)
   const { cluster, leader } = await setUp()
   const deeds: string[] = []
@@ -28,11 +28,11 @@ export async function walkJoins (seed: number): Promise<string | undefined> {
   let writes: Write[] = []
   const responses: Array<() => void> = []
 
-  const errorCodeOf = ({ correlation }: Write): number | undefined => cluster.answer(leader, correlation)?.errorCode
+  const errorCodeOf = ({ correlation }: Write): number | undefined => cluster.respond(leader, correlation)?.errorCode
   const coordinate = (): void => {
-    for (const { correlation, question } of cluster.questions(leader).slice(heard)) {
+    for (const { correlation, body } of cluster.requests(leader).slice(heard)) {
       heard++
-      const isOpen = (question as { readonly epoch?: number }).epoch === number - 1
+      const isOpen = (body as { readonly epoch?: number }).epoch === number - 1
       const errorCode = isOpen ? ErrorCode.NONE : ErrorCode.PRODUCER_FENCED
       const response = { kind: 'transaction-joined', correlation, errorCode, number, missing: [] }
       responses.push(() => {

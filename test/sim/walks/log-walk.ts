@@ -4,7 +4,7 @@
  * the terms, the batches themselves, and what their owner derives from snapshot and replay.
  */
 import type { Offset, Term } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
 import { segmentPath } from '../../../src/log/segment.ts'
@@ -29,7 +29,7 @@ function fillOf (bytes: Uint8Array, at: number): string {
   return String.fromCharCode(bytes[at + batchBytesOf(bytes, at) - 2]!)
 }
 
-class LogWalk {
+class LogModel {
   readonly #draws: Draws
   readonly #config
   #disk: FaultyDisk
@@ -46,7 +46,7 @@ class LogWalk {
 
   constructor (seed: number) {
     const draws = this.#draws = new Draws(seed)
-    this.#disk = new FaultyDisk({ chance: seededChance(seed + 1e6) })
+    this.#disk = new FaultyDisk({ random: seededRandom(seed + 1e6) })
     this.#config = {
       segmentBytesMax: draws.pick([200, 400, 1500]),
       indexIntervalBytes: draws.pick([64, 300]),
@@ -79,8 +79,8 @@ class LogWalk {
 
   #problem (): string | undefined {
     const { log } = this.#host
-    if (log.refusal !== undefined) {
-      return `the disk is well, and the log takes nothing: ${log.refusal}, ${String(log.failure)}`
+    if (log.rejection !== undefined) {
+      return `the disk is well, and the log takes nothing: ${log.rejection}, ${String(log.failure)}`
     }
     if (log.logEndOffset !== this.#end) return `the log ends at ${log.logEndOffset}, not at ${this.#end}`
     const last = this.#entries.at(-1)
@@ -176,7 +176,7 @@ class LogWalk {
   /** Lets the log do what it has to, until it takes appends again and everything is as durable as it promises. */
   async #rest (): Promise<void> {
     const host = this.#host
-    await host.settle(() => host.log.refusal === undefined && host.log.durableEndOffset === host.log.logEndOffset)
+    await host.settle(() => host.log.rejection === undefined && host.log.durableEndOffset === host.log.logEndOffset)
     this.#cutTo(host.log.logEndOffset)
     if (this.#config.flush === 'always') this.#synced = host.log.durableEndOffset
   }
@@ -248,7 +248,7 @@ class LogWalk {
     this.#did(how)
     this.#disk.fault = undefined
     if (how === 'close') {
-      await log.close(this.#draws.once(3) || log.pendingBytes > 0 ? undefined : this.#statesBelow(Infinity))
+      await log.close(this.#draws.once(3) || log.unflushedBytes > 0 ? undefined : this.#statesBelow(Infinity))
     } else this.#disk = this.#disk[how]()
     if (how === 'crash') this.#boot++
     await this.#open()
@@ -294,8 +294,8 @@ class LogWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkLog (seed: number): Promise<string | undefined> {
-  const walk = new LogWalk(seed)
-  const problem = await walk.run().catch((error: unknown) => String((error as Error).stack ?? error))
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-12).join('; ')}`
+export async function runLogModel (seed: number): Promise<string | undefined> {
+  const model = new LogModel(seed)
+  const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-12).join('; ')}`
 }

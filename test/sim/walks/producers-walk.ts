@@ -20,7 +20,7 @@ const steps = 80
 const producers = [1, 2, 3]
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkProducers (seed: number): Promise<string | undefined> {
+export async function runProducersModel (seed: number): Promise<string | undefined> {
   const draws = new Draws(seed)
   const deeds: string[] = []
   let state = new PartitionState()

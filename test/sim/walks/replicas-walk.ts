@@ -29,7 +29,7 @@ const partitions = 2
 
 type Done = PartitionsPlaced | PartitionsStopped | PartitionsRemoved
 
-class ReplicasWalk {
+class ReplicasModel {
   readonly #draws: Draws
   readonly #committed: MetadataRecord[] = topics.map(topic => created(topic, [[1, 2, 3], [2, 3, 4]]))
   /** As of everything that is committed. */
@@ -40,7 +40,7 @@ class ReplicasWalk {
   readonly #judgedAt = new Map<string, number>()
   readonly deeds: string[] = []
   problem: string | undefined
-  #life = 0
+  #incarnation = 0
   #replayed = 0
   #startedAt = 0
   #state!: MetadataState
@@ -49,7 +49,7 @@ class ReplicasWalk {
   #out!: KitOutbox
   /** What the supervisor has done and not told yet; and questions on their way to the active controller. */
   #done: Done[] = []
-  #asked: number[] = []
+  #requested: number[] = []
 
   constructor (seed: number) {
     this.#draws = new Draws(seed)
@@ -73,7 +73,7 @@ class ReplicasWalk {
     else if (kind < 6) this.#replay(1 + draws.below(2))
     else if (kind < 9) this.#tell()
     else if (kind === 9) this.#replicas.verify()
-    else if (kind === 10) this.#answer()
+    else if (kind === 10) this.#respond()
     else if (draws.once(2)) {
       this.deeds.push('start')
       this.#start(topics.length + draws.below(this.#replayed - topics.length + 1))
@@ -116,11 +116,11 @@ class ReplicasWalk {
   #start (known: number): void {
     this.#out = new KitOutbox(new ActorKit({ receive: () => {} }))
     this.#done = []
-    this.#asked = []
+    this.#requested = []
     this.#judgedAt.clear()
     this.#startedAt = this.#committed.length
     this.#replayed = 0
-    this.#forwards = new Forwards(++this.#life)
+    this.#forwards = new Forwards(++this.#incarnation)
     this.#state = new MetadataState(founders(4))
     this.#replicas = new LocalReplicas({
       placer: {
@@ -154,7 +154,7 @@ class ReplicasWalk {
           this.#out,
           0
         )
-        if (forward !== undefined) this.#asked.push(forward.number)
+        if (forward !== undefined) this.#requested.push(forward.number)
       }
     })
     this.#replay(known)
@@ -182,12 +182,12 @@ class ReplicasWalk {
   }
 
   /** The active controller knows all that is committed. */
-  #answer (): void {
-    const number = this.#asked.shift()
+  #respond (): void {
+    const number = this.#requested.shift()
     if (number === undefined) return
     const reply = { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null } as Message
-    this.#forwards.answered(
-      { kind: 'forward-answered', life: this.#life, number, reply, endOffset: this.#committed.length as Offset },
+    this.#forwards.onReply(
+      { kind: 'forward-answered', life: this.#incarnation, number, reply, endOffset: this.#committed.length as Offset },
       this.#replayed as Offset,
       this.#out
     )
@@ -214,8 +214,8 @@ class ReplicasWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkReplicas (seed: number): Promise<string | undefined> {
-  const walk = new ReplicasWalk(seed)
-  const problem = walk.run()
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-12).join('; ')}`
+export async function runReplicasModel (seed: number): Promise<string | undefined> {
+  const model = new ReplicasModel(seed)
+  const problem = model.run()
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-12).join('; ')}`
 }

@@ -162,7 +162,9 @@ class Model {
     const { transactions } = this.state
     if (transactions === undefined) return
     const base = this.files.at(-1)?.end ?? this.from
-    const ends = this.log.map(({ end }) => end).filter(end => end > base && end <= transactions.stableEnd(this.settled))
+    const ends = this.log.map(({ end }) => end).filter(end =>
+      end > base && end <= transactions.lastStableOffset(this.settled)
+    )
     if (ends.length === 0) return
     const end = this.#draws.pick(ends)
     const ranges = transactions.abortedIn(base, end, Infinity).ranges!
@@ -194,33 +196,38 @@ class Model {
     const { state, settled, start } = this
     if (state.isOutdated) return 'the state counts as outdated'
     const expected = transactionsIn(this.log.filter(({ base }) => base >= this.from))
-    const stableEnd = Math.min(settled, ...expected.filter(({ marker }) => marker >= settled).map(({ first }) => first))
-    const found = state.transactions?.stableEnd(settled) ?? settled
-    if (found !== stableEnd) return `the stable end is ${stableEnd}, and counts as ${found}`
-    const from = start + this.#draws.below(Math.max(1, stableEnd - start))
+    const lastStableOffset = Math.min(
+      settled,
+      ...expected.filter(({ marker }) => marker >= settled).map(({ first }) => first)
+    )
+    const found = state.transactions?.lastStableOffset(settled) ?? settled
+    if (found !== lastStableOffset) return `the stable end is ${lastStableOffset}, and counts as ${found}`
+    const from = start + this.#draws.below(Math.max(1, lastStableOffset - start))
     const file = this.files.find(({ end }) => end > from)
-    const end = Math.min(from + this.#draws.below(Math.max(1, stableEnd - from + 1)), file?.end ?? Infinity)
+    const end = Math.min(from + this.#draws.below(Math.max(1, lastStableOffset - from + 1)), file?.end ?? Infinity)
     const max = 1 + this.#draws.below(4)
     if (end > from && state.transactions !== undefined) {
       const known = state.transactions.abortedIn(from, end, max)
       if ((known.ranges === null) !== (file !== undefined && file.ranges.length > 0)) {
         return `a read of ${from} to ${end} looks for its ranges in the wrong place`
       }
-      const answer = known.ranges === null
+      const response = known.ranges === null
         ? AbortedRanges.from(file!.ranges.flatMap(({ producerId, first, marker }) => [producerId, first, marker]))
           .touching(from, end, max)
         : { ...known, ranges: known.ranges }
-      if (answer.end <= from || answer.end > end) return `a read of ${from} to ${end} ends at ${answer.end}`
-      if (answer.end < end && answer.ranges.length < max) {
-        return `a read of ${from} to ${end} ends early, with ${answer.ranges.length} ranges`
+      if (response.end <= from || response.end > end) return `a read of ${from} to ${end} ends at ${response.end}`
+      if (response.end < end && response.ranges.length < max) {
+        return `a read of ${from} to ${end} ends early, with ${response.ranges.length} ranges`
       }
       const aborted = expected.filter(({ first, marker, isCommit }) =>
-        !isCommit && marker < settled && first < answer.end && marker >= from
+        !isCommit && marker < settled && first < response.end && marker >= from
       )
       const text = (ranges: readonly AbortedRange[]): string =>
         ranges.map(({ producerId, first, marker }) => `${producerId}: ${first} to ${marker}`).join(', ')
-      if (text(answer.ranges) !== text(aborted)) {
-        return `from ${from} to ${answer.end} was aborted: ${text(aborted)}; and counts as that: ${text(answer.ranges)}`
+      if (text(response.ranges) !== text(aborted)) {
+        return `from ${from} to ${response.end} was aborted: ${text(aborted)}; and counts as that: ${
+          text(response.ranges)
+        }`
       }
     }
     for (const producerId of producers) {
@@ -249,7 +256,7 @@ class Model {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkTransactions (seed: number): Promise<string | undefined> {
+export async function runTransactionsModel (seed: number): Promise<string | undefined> {
   const draws = new Draws(seed)
   const model = new Model(draws)
   for (let i = 0; i < steps; i++) {

@@ -3,7 +3,7 @@
  * What was called saved, and what a start has found, is there at the next start, unless something newer is.
  */
 import type { Term } from '../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../src/base/prng.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
 import { type HardState, HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
 import { Draws } from './draws.ts'
@@ -11,20 +11,20 @@ import { Draws } from './draws.ts'
 const groups = ['a-0', 'a-1', 'b-0']
 const steps = 60
 
-class VotesWalk {
+class VotesModel {
   readonly #draws: Draws
   #disk: FaultyDisk
   #store!: HardStateStore
   #term = 0
   /** The newest that was called saved; and what was asked for since, which may be there or not. */
   readonly #saved = new Map<string, HardState>()
-  readonly #asked = new Map<string, HardState[]>()
+  readonly #requested = new Map<string, HardState[]>()
   readonly #open = new Set<string>()
   readonly deeds: string[] = []
 
   constructor (seed: number) {
     this.#draws = new Draws(seed)
-    this.#disk = new FaultyDisk({ chance: seededChance(seed + 1e6) })
+    this.#disk = new FaultyDisk({ random: seededRandom(seed + 1e6) })
   }
 
   async run (): Promise<string | undefined> {
@@ -48,7 +48,7 @@ class VotesWalk {
     const store = this.#store
     this.deeds.push(`save ${group} term ${state.term}`)
     this.#open.add(group)
-    this.#asked.set(group, [...this.#asked.get(group) ?? [], state])
+    this.#requested.set(group, [...this.#requested.get(group) ?? [], state])
     store.save(group, state, error => {
       if (store !== this.#store) return
       this.#open.delete(group)
@@ -58,7 +58,7 @@ class VotesWalk {
 
   #isThere (group: string, state: HardState): void {
     this.#saved.set(group, state)
-    this.#asked.set(group, (this.#asked.get(group) ?? []).filter(({ term }) => term > state.term))
+    this.#requested.set(group, (this.#requested.get(group) ?? []).filter(({ term }) => term > state.term))
   }
 
   #fail (): void {
@@ -80,7 +80,7 @@ class VotesWalk {
     for (const group of groups) {
       const saved = this.#saved.get(group)
       const found = store.get(group)
-      const isKnown = [saved, ...this.#asked.get(group) ?? []].some(state =>
+      const isKnown = [saved, ...this.#requested.get(group) ?? []].some(state =>
         state?.term === found?.term && state?.vote === found?.vote
       )
       if (!isKnown) return `${group}: the store says ${JSON.stringify(found)}, and ${JSON.stringify(saved)} was saved`
@@ -91,8 +91,8 @@ class VotesWalk {
 }
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
-export async function walkVotes (seed: number): Promise<string | undefined> {
-  const walk = new VotesWalk(seed)
-  const problem = await walk.run().catch((error: unknown) => String((error as Error).stack ?? error))
-  return problem === undefined ? undefined : `${problem}\n    after ${walk.deeds.slice(-12).join('; ')}`
+export async function runVotesModel (seed: number): Promise<string | undefined> {
+  const model = new VotesModel(seed)
+  const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
+  return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-12).join('; ')}`
 }

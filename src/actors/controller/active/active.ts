@@ -7,9 +7,9 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { notKnown, refusal, type ActiveRequest, type Answer, type PlainReply } from '../answers.ts'
+import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../answers.ts'
 import type { Candidate } from './assignment.ts'
-import type { BrokerBeat, HandOver, TakeOverAsked } from '../peer-messages.ts'
+import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
   commonLevel,
   decideDrain,
@@ -60,7 +60,7 @@ export interface ActiveParts {
   /** Tells the network actors of this broker what has changed: whoever is answered finds it there. */
   readonly publish: () => void
   /** To the controller of a broker: of the one that leads, or of the one that is to. */
-  readonly tell: (to: MemberId, message: HandOver | TakeOverAsked, out: Outbox) => void
+  readonly tell: (to: MemberId, message: HandOver | TakeOverRequest, out: Outbox) => void
 }
 
 export class Active {
@@ -94,7 +94,7 @@ export class Active {
     this.state = committed.clone()
     this.sessions = new Sessions(options.timing.sessionMs)
     this.#lostGroups = new LostGroups(options.timing.sessionMs)
-    this.#balance = new LeaderBalance({ patienceMs: options.timing.balanceMs, handOversMax })
+    this.#balance = new LeaderBalance({ graceMs: options.timing.balanceMs, handOversMax })
     this.#producerIds = new ProducerIds(this.state, (end, done, out) => {
       if (this.#canDecide) this.#commit([{ kind: 'producer-ids-reserved', end }], done, out)
       else done(false, out)
@@ -103,7 +103,7 @@ export class Active {
       state: this.state,
       live: () => this.#candidates(true),
       spare: () => this.#candidates(false),
-      chance: options.chance,
+      random: options.random,
       defaultPartitions: options.defaultPartitions,
       defaultReplicas: options.defaultReplicas,
       partitionsMax: options.partitionsMax,
@@ -120,37 +120,43 @@ export class Active {
 
   // ---- requests
 
-  handle (request: ActiveRequest, answer: Answer, out: Outbox, now: number): void {
+  handle (request: ActiveRequest, respond: Respond, out: Outbox, now: number): void {
     this.#now = now
     if (request.kind === 'describe-quorum') {
-      return answer(describeQuorum({ ...this.#parts, sessions: this.sessions, state: this.state, now }), out)
+      return respond(describeQuorum({ ...this.#parts, sessions: this.sessions, state: this.state, now }), out)
     }
     if (!this.#parts.host.canRead) {
-      return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no requests at this moment'), out)
+      return respond(
+        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no requests at this moment'),
+        out
+      )
     }
-    if (request.kind === 'read-metadata') return this.#read(request, answer, out)
+    if (request.kind === 'read-metadata') return this.#read(request, respond, out)
     if (request.kind === 'list-reassignments') {
       const partitions = listReassignments(request, this.state)
       return this.#conclude(
         [],
         request,
         { kind: 'reassignments-listed', errorCode: ErrorCode.NONE, errorMessage: null, partitions },
-        answer,
+        respond,
         out
       )
     }
     if (!this.#canDecide) {
-      return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no changes at this moment'), out)
+      return respond(
+        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no changes at this moment'),
+        out
+      )
     }
     switch (request.kind) {
       case 'allocate-producer-id':
-        return this.#producerIds.allocate(answer, out)
+        return this.#producerIds.allocate(respond, out)
       case 'elect-leaders':
       case 'transfer-leaders':
-        return this.#handOver(request, answer, out)
+        return this.#handOver(request, respond, out)
       default: {
         const [records, reply] = this.#decide(request)
-        this.#conclude('validateOnly' in request && request.validateOnly ? [] : records, request, reply, answer, out)
+        this.#conclude('validateOnly' in request && request.validateOnly ? [] : records, request, reply, respond, out)
       }
     }
   }
@@ -205,7 +211,7 @@ export class Active {
         return [records, { kind: 'broker-drained', ...verdict, partitionsLeft: replicasLeft(request.nodeId, state) }]
       }
       case 'remove-broker': {
-        const [records, verdict] = apart(decideRemoveBroker(request.nodeId, state, this.#isHeard))
+        const [records, verdict] = apart(decideRemoveBroker(request.nodeId, state, this.#isReachable))
         if (records.length > 0) this.sessions.forget(request.nodeId)
         return [records, { kind: 'broker-removed', ...verdict }]
       }
@@ -225,9 +231,9 @@ export class Active {
           errorMessage: null
         }]
       case 'join':
-        return this.#register(decideJoin(request.body, { state, isHeard: this.#isHeard }))
+        return this.#register(decideJoin(request.body, { state, isReachable: this.#isReachable }))
       case 'register-broker':
-        return this.#register(decideRegistration(request, { state, isHeard: this.#isHeard }))
+        return this.#register(decideRegistration(request, { state, isReachable: this.#isReachable }))
       // Forwarded by a newer program: an exception here would be the end of every controller that becomes the active one.
       default:
         return [[], notKnown(request)]
@@ -256,12 +262,12 @@ export class Active {
     }]
   }
 
-  #read (request: Extract<ActiveRequest, { kind: 'read-metadata' }>, answer: Answer, out: Outbox): void {
+  #read (request: Extract<ActiveRequest, { kind: 'read-metadata' }>, respond: Respond, out: Outbox): void {
     this.#parts.host.read((known, out) => {
-      answer(
+      respond(
         known
           ? { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }
-          : refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'),
+          : rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'),
         out
       )
     }, out)
@@ -272,20 +278,24 @@ export class Active {
     records: readonly MetadataRecord[],
     request: ActiveRequest,
     reply: PlainReply,
-    answer: Answer,
+    respond: Respond,
     out: Outbox
   ): void {
     const notes = topicNotes(records, this.state)
     this.#commit(records, (committed, out) => {
       if (!committed) {
-        return answer(
-          refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller was replaced before this was known to be durable'),
+        return respond(
+          rejection(
+            request,
+            ErrorCode.NOT_CONTROLLER,
+            'the controller was replaced before this was known to be durable'
+          ),
           out
         )
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      answer(reply, out)
+      respond(reply, out)
     }, out)
   }
 
@@ -323,7 +333,7 @@ export class Active {
   }
 
   /** Its session is not over. What cannot be taken back goes by this alone: a link is silent now and then. */
-  readonly #isHeard = ({ nodeId }: BrokerState): boolean =>
+  readonly #isReachable = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || !this.sessions.isExpired(nodeId, this.#now)
 
   readonly #isAlive = ({ nodeId }: BrokerState): boolean =>
@@ -360,7 +370,7 @@ export class Active {
 
   #handOver (
     request: Extract<ActiveRequest, { kind: 'elect-leaders' | 'transfer-leaders' }>,
-    answer: Answer,
+    respond: Respond,
     out: Outbox
   ): void {
     const { results, moves } = planHandOver(request, this.#leaderContext)
@@ -369,7 +379,7 @@ export class Active {
       out
     )
     const awaited = moves.map(({ index, topic, partition, to }) => ({ topicId: topic.id, partition, to, index }))
-    this.#elections.add({ answer, results, awaited, deadline: this.#now + Math.max(0, request.timeoutMs) }, out)
+    this.#elections.add({ respond, results, awaited, deadline: this.#now + Math.max(0, request.timeoutMs) }, out)
   }
 
   #tellHandOvers (
@@ -424,9 +434,9 @@ export class Active {
     this.#changeVoters(out)
     for (const { topic, partition } of this.state.moving()) this.leaderChanged(topic.id, partition, out)
     this.#move(out)
-    this.#tellHandOvers(this.#balance.look(this.#leaderContext, now), out)
+    this.#tellHandOvers(this.#balance.check(this.#leaderContext, now), out)
     for (const [to, partitions] of Map.groupBy(
-      this.#unreachableLeaders.look(this.#leaderContext, this.#committed, now),
+      this.#unreachableLeaders.check(this.#leaderContext, this.#committed, now),
       ({ to }) => to
     )) {
       this.#parts.tell(to, {
@@ -466,7 +476,7 @@ export class Active {
   }
 
   #giveUpGroups (out: Outbox): void {
-    const records = this.#lostGroups.look(this.#topicContext, this.#committed, this.#now)
+    const records = this.#lostGroups.check(this.#topicContext, this.#committed, this.#now)
     if (records.length > 0) {
       this.#options.note(
         {},

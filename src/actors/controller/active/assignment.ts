@@ -150,17 +150,17 @@ function passOn (sets: ReadonlyArray<readonly Tally[]>, leaders: Tally[], tallie
   const most = tallies.reduce((best, tally) => tally.ownLeaders > best.ownLeaders ? tally : best)
   const given = new Map<Tally, { readonly from: Tally, readonly partition: number }>()
   const reached: Tally[] = [most]
-  for (const giver of reached) {
+  for (const donor of reached) {
     for (const [partition, set] of sets.entries()) {
-      if (leaders[partition] !== giver) continue
-      for (const taker of set) {
-        if (reached.includes(taker)) continue
-        given.set(taker, { from: giver, partition })
-        reached.push(taker)
-        if (taker.ownLeaders + 2 > most.ownLeaders) continue
+      if (leaders[partition] !== donor) continue
+      for (const recipient of set) {
+        if (reached.includes(recipient)) continue
+        given.set(recipient, { from: donor, partition })
+        reached.push(recipient)
+        if (recipient.ownLeaders + 2 > most.ownLeaders) continue
         most.ownLeaders--
-        taker.ownLeaders++
-        for (let at = taker, step = given.get(at); step !== undefined; at = step.from, step = given.get(at)) {
+        recipient.ownLeaders++
+        for (let at = recipient, step = given.get(at); step !== undefined; at = step.from, step = given.get(at)) {
           leaders[step.partition] = at
         }
         return true

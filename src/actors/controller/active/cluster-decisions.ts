@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
 import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
-import { questionsOf } from './leader-choice.ts'
+import { electionsOf } from './leader-choice.ts'
 import type {
   AlterReassignments,
   DrainBroker,
@@ -50,11 +50,11 @@ export function decideDrain (
 export function decideRemoveBroker (
   nodeId: NodeId,
   state: MetadataState,
-  isHeard: (broker: BrokerState) => boolean
+  isReachable: (broker: BrokerState) => boolean
 ): Verdict {
   const broker = state.brokers.get(nodeId)
   if (broker === undefined) return denied(ErrorCode.BROKER_ID_NOT_REGISTERED, `there is no broker ${nodeId}`)
-  if (isHeard(broker)) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} is running: stop it first`)
+  if (isReachable(broker)) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} is running: stop it first`)
   const left = replicasLeft(nodeId, state)
   if (left > 0) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} holds ${left} replicas: drain it first`)
   return allowed({ kind: 'broker-struck-off', nodeId })
@@ -104,50 +104,50 @@ export function decideReassignments (
   const seen = new Set<string>()
   const results: PartitionResult[] = []
   let position = 0
-  for (const { topic: name, partition, found } of questionsOf(request.partitions, state)) {
+  for (const { topic: name, partition, found } of electionsOf(request.partitions, state)) {
     const { replicas } = request.partitions[position++]!
-    const answer = (errorCode: number, errorMessage: string | null): void => {
+    const respond = (errorCode: number, errorMessage: string | null): void => {
       results.push({ topic: name, partition, errorCode, errorMessage })
     }
     const key = `${name}/${partition}`
     if (seen.has(key)) {
-      answer(ErrorCode.INVALID_REQUEST, 'the partition is named twice in one request')
+      respond(ErrorCode.INVALID_REQUEST, 'the partition is named twice in one request')
       continue
     }
     seen.add(key)
     if (found === undefined) {
-      answer(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
+      respond(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
       continue
     }
     const { topic: { id }, assignment } = found
     if (isClosed(found.topic)) {
-      answer(ErrorCode.INVALID_REQUEST, `${name} is still being filled by the broker that holds it`)
+      respond(ErrorCode.INVALID_REQUEST, `${name} is still being filled by the broker that holds it`)
       continue
     }
     if (replicas === null) {
       const record = moveBack({ id, partition }, assignment)
-      if (record === undefined) answer(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition does not move')
+      if (record === undefined) respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition does not move')
       else {
         records.push(record)
-        answer(ErrorCode.NONE, null)
+        respond(ErrorCode.NONE, null)
       }
       continue
     }
     const members = membersOfNodes(replicas, state)
     if ('errorCode' in members) {
-      answer(members.errorCode, members.errorMessage)
+      respond(members.errorCode, members.errorMessage)
       continue
     }
     const before = assignment.origin?.length ?? targetOf(assignment).length
     if (!request.allowReplicationFactorChange && members.length !== before) {
-      answer(
+      respond(
         ErrorCode.INVALID_REPLICATION_FACTOR,
         `the partition has ${before} replicas, and is given ${members.length}`
       )
       continue
     }
     if (isInternal(found.topic) && members.length < before) {
-      answer(
+      respond(
         ErrorCode.INVALID_REPLICATION_FACTOR,
         `${name} is an internal topic: it keeps at least the ${before} replicas that it has`
       )
@@ -155,7 +155,7 @@ export function decideReassignments (
     }
     const insync = Number(found.topic.config['min.insync.replicas'] ?? 1)
     if (members.length < insync) {
-      answer(
+      respond(
         ErrorCode.INVALID_REPLICA_ASSIGNMENT,
         `min.insync.replicas of topic ${name} is ${insync}: with ${members.length} replicas it could not be written to`
       )
@@ -163,7 +163,7 @@ export function decideReassignments (
     }
     const record = moveTo({ id, partition }, assignment, members)
     if (record !== undefined) records.push(record)
-    answer(ErrorCode.NONE, null)
+    respond(ErrorCode.NONE, null)
   }
   return { records, results }
 }
@@ -181,7 +181,7 @@ export function listReassignments (
   if (partitions === null) {
     for (const { topic, partition, assignment } of state.moving()) list(topic.name, partition, assignment)
   } else {
-    for (const { topic, partition, found } of questionsOf(partitions, state)) {
+    for (const { topic, partition, found } of electionsOf(partitions, state)) {
       if (found !== undefined) list(topic, partition, found.assignment)
     }
   }

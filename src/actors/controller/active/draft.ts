@@ -1,7 +1,7 @@
 /** What one request gives out, topic after topic: each one finds the brokers with what those before it were given. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../base/domain/internal-topics.ts'
-import type { Chance } from '../../../base/prng.ts'
+import type { RandomSource } from '../../../base/prng.ts'
 import { assignPartitions, type Candidate } from './assignment.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -12,7 +12,7 @@ export interface TopicContext {
   readonly live: () => Candidate[]
   /** Those that are not there at this moment, and belong to the cluster all the same. */
   readonly spare: () => Candidate[]
-  readonly chance: Chance
+  readonly random: RandomSource
   readonly defaultPartitions: number
   readonly defaultReplicas: number
   /** Partitions of all topics together. */
@@ -50,7 +50,7 @@ export class Draft {
   }
 
   /** Returns why a user cannot have so many more partitions. Room is kept for the topics that the cluster has yet to make for itself. */
-  roomProblem (partitions: number): Problem | undefined {
+  capacityProblem (partitions: number): Problem | undefined {
     const { state, partitionsMax } = this.#context
     const added = this.#partitions + partitions + partitionsToCome(state)
     if (state.partitionCount + added > partitionsMax) {

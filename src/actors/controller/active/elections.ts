@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Answer } from '../answers.ts'
+import type { Respond } from '../answers.ts'
 import type { PartitionResult } from '../messages.ts'
 
 /** Requests that may wait at one time. */
@@ -20,7 +20,7 @@ export interface Awaited {
 }
 
 interface Election {
-  readonly answer: Answer
+  readonly respond: Respond
   readonly results: PartitionResult[]
   awaited: readonly Awaited[]
   readonly deadline: number
@@ -67,7 +67,7 @@ export class Elections {
 }
 
 /** What has not happened by now may still happen. */
-function finish ({ answer, results, awaited }: Election, out: Outbox): void {
+function finish ({ respond, results, awaited }: Election, out: Outbox): void {
   for (const { index } of awaited) {
     results[index] = {
       ...results[index]!,
@@ -75,5 +75,5 @@ function finish ({ answer, results, awaited }: Election, out: Outbox): void {
       errorMessage: 'the partition has not changed hands yet'
     }
   }
-  answer({ kind: 'elections-held', errorCode: ErrorCode.NONE, errorMessage: null, results }, out)
+  respond({ kind: 'elections-held', errorCode: ErrorCode.NONE, errorMessage: null, results }, out)
 }

@@ -13,7 +13,7 @@ import {
   isInternal
 } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
-import { refusedTopic } from '../answers.ts'
+import { rejectedTopic } from '../answers.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'
 import { chooseReplacement } from './assignment.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
@@ -48,7 +48,7 @@ export function decideInternalTopic (
   }
   const created = createTopic(name, context)
   if ('errorCode' in created) {
-    return { records: [], results: [refusedTopic({ name, config: {} }, created.errorCode, created.errorMessage)] }
+    return { records: [], results: [rejectedTopic({ name, config: {} }, created.errorCode, created.errorMessage)] }
   }
   const { id, partitions, replicas, config } = created
   return {
@@ -79,7 +79,7 @@ function createTopic (name: string, context: TopicContext): TopicCreated | Probl
   return {
     kind: 'topic-created',
     name,
-    id: uuidHex(context.chance) as TopicId,
+    id: uuidHex(context.random) as TopicId,
     partitions,
     replicas: assignments[0]!.length,
     config: internalConfig(topic),
@@ -99,7 +99,7 @@ function freeName (wanted: string, state: MetadataState): string {
  * What comes with the feature level of internal topics in a cluster that has worked below it. The live broker with the lowest number has
  * the groups in memory. So it alone gets their topic, which stays closed until that broker has written them into it.
  */
-export function groupsToCome (level: number, { state, chance }: TopicContext): MetadataRecord[] {
+export function groupsToCome (level: number, { state, random }: TopicContext): MetadataRecord[] {
   // Nobody can have committed an offset where there is no topic.
   if (state.featureLevel >= internalTopicsLevel || level < internalTopicsLevel || state.topics.size === 0) return []
   const [holder] = [...state.brokers.values()].filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)
@@ -108,7 +108,7 @@ export function groupsToCome (level: number, { state, chance }: TopicContext): M
   return [...nameFreed(name, state), {
     kind: 'topic-created',
     name,
-    id: uuidHex(chance) as TopicId,
+    id: uuidHex(random) as TopicId,
     partitions,
     replicas: 1,
     config: closedConfig(groupsTopic),
@@ -121,12 +121,12 @@ export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, contex
   const closed = closedGroups(context.state)
   if (closed === undefined) return []
   return isLost
-    ? madeAnew(closed.topic, context)
+    ? recreate(closed.topic, context)
     : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
 }
 
 /** Another topic, so that nothing which the old one's broker still does can meet it. */
-function madeAnew ({ id, name }: TopicState, context: TopicContext): MetadataRecord[] {
+function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRecord[] {
   const created = createTopic(name, context)
   return 'errorCode' in created ? [] : [{ kind: 'topic-deleted', id }, created]
 }
@@ -142,24 +142,24 @@ function madeAnew ({ id, name }: TopicState, context: TopicContext): MetadataRec
  * It counts from the committed word, as a controller that was paused finds everybody silent, and may have been deposed.
  */
 export class LostGroups {
-  readonly #patienceMs: number
+  readonly #graceMs: number
   /** Since when the broker has been fenced. */
   #since: number | undefined
 
-  /** @param patienceMs  longer than any broker believes in a leader that it does not hear */
-  constructor (patienceMs: number) {
-    this.#patienceMs = patienceMs
+  /** @param graceMs  longer than any broker believes in a leader that it does not hear */
+  constructor (graceMs: number) {
+    this.#graceMs = graceMs
   }
 
-  look (context: TopicContext, committed: MetadataState, now: number): MetadataRecord[] {
+  check (context: TopicContext, committed: MetadataState, now: number): MetadataRecord[] {
     const { state } = context
     const closed = closedGroups(state)
     if (closed === undefined) return []
     const nodeId = state.nodeOf(closed.holder)!
     this.#since = committed.brokers.get(nodeId)?.fenced === true ? this.#since ?? now : undefined
     const isReplaced = state.brokers.get(nodeId)?.member !== closed.holder
-    return isReplaced || (this.#since !== undefined && now - this.#since >= this.#patienceMs)
-      ? madeAnew(closed.topic, context)
+    return isReplaced || (this.#since !== undefined && now - this.#since >= this.#graceMs)
+      ? recreate(closed.topic, context)
       : []
   }
 }
@@ -170,7 +170,7 @@ export class LostGroups {
 export function missingReplicas ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
   const records: PartitionReassigned[] = []
   if (candidates.length < internalReplicas) return records
-  const room = candidates.map(candidate => ({ ...candidate }))
+  const loads = candidates.map(candidate => ({ ...candidate }))
   for (const { name } of internalTopics) {
     const topic = state.topicByName(name)
     if (topic === undefined || !isInternal(topic) || isClosed(topic)) continue
@@ -179,7 +179,7 @@ export function missingReplicas ({ state, candidates }: MoverContext, count: num
       if (records.length >= count) return records
       if (targets[partition]!.length >= internalReplicas || assignment.origin !== null) continue
       const target = targets[partition] = leastLeaderFirst(
-        completed(targets[partition]!, state, room),
+        completed(targets[partition]!, state, loads),
         targets.toSpliced(partition, 1)
       )
       const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target)
@@ -192,15 +192,15 @@ export function missingReplicas ({ state, candidates }: MoverContext, count: num
 function completed (
   present: Members,
   state: MetadataState,
-  room: Array<MoverContext['candidates'][number] & { replicas: number }>
+  loads: Array<MoverContext['candidates'][number] & { replicas: number }>
 ): Members {
   let members = present
   while (members.length < internalReplicas) {
     const brokers = members.map(member => state.nodeOf(member))
     const racks = brokers.map(nodeId => state.brokers.get(nodeId!)?.rack ?? null)
-    const chosen = chooseReplacement(room.filter(({ nodeId }) => !brokers.includes(nodeId)), members, racks)
+    const chosen = chooseReplacement(loads.filter(({ nodeId }) => !brokers.includes(nodeId)), members, racks)
     if (chosen === undefined) break
-    room.find(({ member }) => member === chosen)!.replicas++
+    loads.find(({ member }) => member === chosen)!.replicas++
     members = [...members, chosen]
   }
   return members

@@ -7,7 +7,7 @@ import { choosePreferred, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {
   /** So long must the preferred leader have been able to lead. */
-  readonly patienceMs: number
+  readonly graceMs: number
   /** Hand-overs of one look. */
   readonly handOversMax: number
 }
@@ -29,7 +29,7 @@ export class LeaderBalance {
   }
 
   /** Looks at all partitions. A hand-over that comes to nothing is asked for again after the same patience. */
-  look (context: LeaderContext, now: number): Preferred[] {
+  check (context: LeaderContext, now: number): Preferred[] {
     const { state, leaders } = context
     const since = new Map<string, number>()
     const handOvers: Preferred[] = []
@@ -40,7 +40,7 @@ export class LeaderBalance {
         if (choice.to === undefined) continue
         const key = `${topic.id}-${index}`
         const start = this.#since.get(key) ?? now
-        const due = now - start >= this.#limits.patienceMs && handOvers.length < this.#limits.handOversMax
+        const due = now - start >= this.#limits.graceMs && handOvers.length < this.#limits.handOversMax
         since.set(key, due ? now : start)
         if (due) {
           handOvers.push({

@@ -17,7 +17,7 @@ export type Choice =
   { readonly to: MemberId } |
   { readonly to?: undefined, readonly errorCode: number, readonly errorMessage: string }
 
-const refuse = (errorCode: number, errorMessage: string): Choice => ({ errorCode, errorMessage })
+const rejection = (errorCode: number, errorMessage: string): Choice => ({ errorCode, errorMessage })
 
 /** Who the preferred leader's election would make the leader. */
 export function choosePreferred (
@@ -27,13 +27,13 @@ export function choosePreferred (
 ): Choice {
   const preferred = targetOf(assignment)[0]!
   if (leadership?.leader === preferred) {
-    return refuse(ErrorCode.ELECTION_NOT_NEEDED, 'the preferred replica leads already')
+    return rejection(ErrorCode.ELECTION_NOT_NEEDED, 'the preferred replica leads already')
   }
   if (leadership === undefined) {
-    return refuse(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
+    return rejection(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
   }
   if (!leadership.inSync.includes(preferred) || !mayLead(preferred)) {
-    return refuse(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the preferred replica is not in sync, or not there')
+    return rejection(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the preferred replica is not in sync, or not there')
   }
   return { to: preferred }
 }
@@ -47,36 +47,38 @@ export function chooseSuccessor (
   leads: (member: MemberId) => number
 ): Choice {
   if (leadership === undefined) {
-    return refuse(ErrorCode.LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
+    return rejection(ErrorCode.LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
   }
   const target = targetOf(assignment)
   if (wanted !== undefined) {
-    if (!target.includes(wanted)) return refuse(ErrorCode.REPLICA_NOT_AVAILABLE, 'it holds no replica of the partition')
-    if (wanted === leadership.leader) return refuse(ErrorCode.ELECTION_NOT_NEEDED, 'it leads already')
+    if (!target.includes(wanted)) {
+      return rejection(ErrorCode.REPLICA_NOT_AVAILABLE, 'it holds no replica of the partition')
+    }
+    if (wanted === leadership.leader) return rejection(ErrorCode.ELECTION_NOT_NEEDED, 'it leads already')
     return leadership.inSync.includes(wanted) && mayLead(wanted)
       ? { to: wanted }
-      : refuse(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'its replica is not in sync, or not there')
+      : rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'its replica is not in sync, or not there')
   }
   const others = target.filter(member =>
     member !== leadership.leader && leadership.inSync.includes(member) && mayLead(member)
   )
   if (others.length === 0) {
-    return refuse(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no other replica is in sync and there')
+    return rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no other replica is in sync and there')
   }
   return { to: others.reduce((best, member) => leads(member) < leads(best) ? member : best) }
 }
 
-export interface Question {
+export interface Election {
   readonly topic: string
   readonly partition: PartitionIndex
   readonly found: { readonly topic: TopicState, readonly assignment: Assignment } | undefined
 }
 
 /** The partitions that a request names; all there are for null. */
-export function* questionsOf (
+export function* electionsOf (
   partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }> | null,
   state: MetadataState
-): Generator<Question> {
+): Generator<Election> {
   if (partitions === null) {
     for (const topic of state.topics.values()) {
       for (const [partition, assignment] of topic.partitions.entries()) {
@@ -120,14 +122,14 @@ export function planHandOver (
   const given = new Map<MemberId, number>()
   const leads = (member: MemberId): number => state.loadOf(member).leaders + (given.get(member) ?? 0)
   let position = 0
-  for (const { topic: name, partition, found } of questionsOf(request.partitions, state)) {
+  for (const { topic: name, partition, found } of electionsOf(request.partitions, state)) {
     const wanted = request.kind === 'transfer-leaders' ? request.partitions[position]!.to : noNode
     position++
-    const answer = (errorCode: number, errorMessage: string | null): void => {
+    const respond = (errorCode: number, errorMessage: string | null): void => {
       results.push({ topic: name, partition, errorCode, errorMessage })
     }
     if (found === undefined) {
-      answer(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
+      respond(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
       continue
     }
     const leadership = leaders.get(found.topic.id, partition)
@@ -139,9 +141,9 @@ export function planHandOver (
     if (choice.to !== undefined) {
       moves.push({ index: results.length, topic: found.topic, partition, to: choice.to, from: leadership!.leader })
       given.set(choice.to, (given.get(choice.to) ?? 0) + 1)
-      answer(ErrorCode.NONE, null)
+      respond(ErrorCode.NONE, null)
     } else if (request.partitions !== null || choice.errorCode !== ErrorCode.ELECTION_NOT_NEEDED) {
-      answer(choice.errorCode, choice.errorMessage)
+      respond(choice.errorCode, choice.errorMessage)
     }
   }
   return { results, moves }
@@ -158,14 +160,14 @@ function transferChoice (
   // A node may have two members here while its folder is replaced: the one that is meant to stay.
   const member = targetOf(assignment).find(member => context.state.nodeOf(member) === wanted)
   return member === undefined
-    ? refuse(ErrorCode.REPLICA_NOT_AVAILABLE, `broker ${wanted} holds no replica of the partition`)
+    ? rejection(ErrorCode.REPLICA_NOT_AVAILABLE, `broker ${wanted} holds no replica of the partition`)
     : chooseSuccessor(assignment, leadership, member, context, leads)
 }
 
 function uncleanChoice (leadership: Leadership | undefined): Choice {
   return leadership !== undefined
-    ? refuse(ErrorCode.ELECTION_NOT_NEEDED, 'the partition has a leader')
-    : refuse(
+    ? rejection(ErrorCode.ELECTION_NOT_NEEDED, 'the partition has a leader')
+    : rejection(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
       'an unclean election would lose what was acknowledged: no replica is made the leader without a majority'
     )

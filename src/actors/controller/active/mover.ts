@@ -20,14 +20,14 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
   const leaving = new Set([...state.loadedMembers()].filter(member => mustLeave(member, state)))
   const records: PartitionReassigned[] = []
   if (leaving.size === 0 || count <= 0) return records
-  const room = candidates.map(candidate => ({ ...candidate }))
+  const loads = candidates.map(candidate => ({ ...candidate }))
   for (const topic of state.topics.values()) {
     // It belongs to the broker that has to fill it first.
     if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
       if (!before.some(member => leaving.has(member))) continue
-      const after = withoutLeaving(before, leaving, state, room, isInternal(topic))
+      const after = withoutLeaving(before, leaving, state, loads, isInternal(topic))
       const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, after)
       if (record !== undefined) records.push(record)
       if (records.length >= count) return records
@@ -78,19 +78,19 @@ function withoutLeaving (
   before: Members,
   leaving: ReadonlySet<MemberId>,
   state: MetadataState,
-  room: Array<Candidate & { replicas: number }>,
+  loads: Array<Candidate & { replicas: number }>,
   shrinks: boolean
 ): Members {
   let after = before
   for (const member of before) {
     if (!leaving.has(member)) continue
-    const substitute = substituteFor(member, after, leaving, state, room)
+    const substitute = substituteFor(member, after, leaving, state, loads)
     if (substitute === undefined) {
       if (shrinks && after.length > 1 && isDraining(member, state)) after = after.filter(other => other !== member)
       continue
     }
     after = replaced(after, member, substitute)
-    const taken = room.find(candidate => candidate.member === substitute)
+    const taken = loads.find(candidate => candidate.member === substitute)
     if (taken !== undefined) taken.replicas++
   }
   return after
@@ -101,12 +101,12 @@ function substituteFor (
   present: Members,
   leaving: ReadonlySet<MemberId>,
   state: MetadataState,
-  room: readonly Candidate[]
+  loads: readonly Candidate[]
 ): MemberId | undefined {
   const successor = state.memberOf(state.nodeOf(member)!)
   // The same broker with another folder: its partitions come back to it, and to nobody else while it may yet come.
   if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
-    return present.includes(successor) || !room.some(candidate => candidate.member === successor)
+    return present.includes(successor) || !loads.some(candidate => candidate.member === successor)
       ? undefined
       : successor
   }
@@ -116,5 +116,5 @@ function substituteFor (
   )
   // A node holds a partition once, by whichever of its folders.
   const nodes = new Set(stay.map(other => state.nodeOf(other)))
-  return chooseReplacement(room.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)
+  return chooseReplacement(loads.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)
 }

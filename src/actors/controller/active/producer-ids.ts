@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Answer } from '../answers.ts'
+import type { Respond } from '../answers.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 const blockSize = 1000
@@ -19,19 +19,19 @@ export class ProducerIds {
   readonly #state: MetadataState
   #next = 0
   #end = 0
-  #waiting: Answer[] = []
+  #waiting: Respond[] = []
 
   constructor (state: MetadataState, reserve: ReserveIds) {
     this.#state = state
     this.#reserve = reserve
   }
 
-  allocate (answer: Answer, out: Outbox): void {
+  allocate (respond: Respond, out: Outbox): void {
     if (this.#waiting.length >= waitersMax) {
-      refuse(answer, out)
+      reject(respond, out)
       return
     }
-    this.#waiting.push(answer)
+    this.#waiting.push(respond)
     // With others waiting a block is on its way already.
     if (this.#waiting.length === 1) this.#give(out)
   }
@@ -40,8 +40,8 @@ export class ProducerIds {
     // Partitions tell by its id whether a producer can have written to a deleted topic, so a deletion ends the block.
     if (this.#next < this.#state.producerIdEndAtDeletion) this.#next = this.#end
     const count = Math.min(this.#waiting.length, this.#end - this.#next)
-    for (const answer of this.#waiting.splice(0, count)) {
-      answer({ kind: 'producer-id-allocated', errorCode: ErrorCode.NONE, producerId: this.#next++ }, out)
+    for (const respond of this.#waiting.splice(0, count)) {
+      respond({ kind: 'producer-id-allocated', errorCode: ErrorCode.NONE, producerId: this.#next++ }, out)
     }
     if (this.#waiting.length === 0) return
     const start = this.#state.producerIdEnd
@@ -52,12 +52,12 @@ export class ProducerIds {
         this.#end = end
         this.#give(out)
       } else {
-        for (const answer of this.#waiting.splice(0)) refuse(answer, out)
+        for (const respond of this.#waiting.splice(0)) reject(respond, out)
       }
     }, out)
   }
 }
 
-function refuse (answer: Answer, out: Outbox): void {
-  answer({ kind: 'producer-id-allocated', errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, producerId: -1 }, out)
+function reject (respond: Respond, out: Outbox): void {
+  respond({ kind: 'producer-id-allocated', errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, producerId: -1 }, out)
 }

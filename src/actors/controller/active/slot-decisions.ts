@@ -16,7 +16,7 @@ export interface SlotsDecided extends Pick<SlotsAssigned, 'errorCode' | 'errorMe
   readonly records: readonly MetadataRecord[]
 }
 
-const refused = (errorCode: number, errorMessage: string): SlotsDecided => ({
+const rejection = (errorCode: number, errorMessage: string): SlotsDecided => ({
   records: [],
   errorCode,
   errorMessage,
@@ -28,15 +28,15 @@ export function decideSlots (
   { featureLevel, topics }: MetadataState
 ): SlotsDecided {
   if (featureLevel < slotsLevel) {
-    return refused(
+    return rejection(
       ErrorCode.UNSUPPORTED_VERSION,
       `ordered messages need feature level ${slotsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
     )
   }
   const topic = topics.get(topicId)
-  if (topic === undefined || isInternal(topic)) return refused(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
+  if (topic === undefined || isInternal(topic)) return rejection(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
   if (slots.some(slot => !Number.isInteger(slot) || slot < 0 || slot >= slotCount)) {
-    return refused(ErrorCode.INVALID_REQUEST, `slots are numbers from 0 to ${slotCount - 1}`)
+    return rejection(ErrorCode.INVALID_REQUEST, `slots are numbers from 0 to ${slotCount - 1}`)
   }
   const chosen = new Map<number, number>()
   const counts = slotCounts(topic.slots, Math.min(topic.partitions.length, slotPartitionsMax))

@@ -4,7 +4,7 @@ import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../base/config/topic-config.ts'
-import { refusedTopic, zeroId } from '../answers.ts'
+import { rejectedTopic, zeroId } from '../answers.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
 import type {
@@ -45,7 +45,7 @@ export function decideCreateTopics (
     const decided = twice
       ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
       : createTopic(topic, context, draft)
-    if ('errorCode' in decided) return refusedTopic(topic, decided.errorCode, decided.errorMessage)
+    if ('errorCode' in decided) return rejectedTopic(topic, decided.errorCode, decided.errorMessage)
     records.push(decided)
     const { name, id, partitions, replicas, config } = decided
     // Two replicas are two copies, but neither is a majority: without one of them nothing more is acknowledged.
@@ -58,7 +58,7 @@ export function decideCreateTopics (
 }
 
 function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft): TopicCreated | Problem {
-  const { state, chance, defaultPartitions, defaultReplicas } = context
+  const { state, random, defaultPartitions, defaultReplicas } = context
   const { name } = topic
   const manual = topic.assignments ?? []
   const partitions = manual.length > 0 ? manual.length : topic.partitions === -1 ? defaultPartitions : topic.partitions
@@ -71,7 +71,7 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const decided = newConfig(topic.config)
   if (decided.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, decided.problem)
   if (partitions < 1) return problem(ErrorCode.INVALID_PARTITIONS, 'a topic has at least one partition')
-  const crowded = draft.roomProblem(partitions)
+  const crowded = draft.capacityProblem(partitions)
   if (crowded !== undefined) return crowded
   const assignments = manual.length > 0
     ? manualAssignments(manual, state)
@@ -82,7 +82,7 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const wrong = configProblem(config, { replicas, featureLevel: state.featureLevel })
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   draft.take(assignments)
-  return { kind: 'topic-created', name, id: uuidHex(chance) as TopicId, partitions, replicas, config, assignments }
+  return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }
 }
 
 export function decideCreatePartitions (
@@ -125,7 +125,7 @@ function createPartitions (
       `${added} partitions are added, and replicas given for ${manual.length}`
     )
   }
-  const crowded = draft.roomProblem(added)
+  const crowded = draft.capacityProblem(added)
   if (crowded !== undefined) return crowded
   const existing = topic.partitions.map(targetOf)
   const replicas = existing[0]!.length
@@ -182,22 +182,24 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
   const records: MetadataRecord[] = []
   const names = new Set<string>()
   const results = topics.map(request => {
-    const refuse = (errorCode: number, errorMessage: string): NamedResult => ({
+    const rejection = (errorCode: number, errorMessage: string): NamedResult => ({
       name: request.topic,
       errorCode,
       errorMessage
     })
     if (names.size === names.add(request.topic).size) {
-      return refuse(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
+      return rejection(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
     }
     const nameProblem = topicNameProblem(request.topic)
-    if (nameProblem !== undefined) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
+    if (nameProblem !== undefined) return rejection(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
     const topic = state.topicByName(request.topic)
-    if (topic === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
+    if (topic === undefined) {
+      return rejection(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
+    }
     if (isInternal(topic)) return { name: request.topic, ...internalProblem(topic.name) }
     const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
     const altered = alteredConfig(topic.config, request, { replicas, featureLevel: state.featureLevel })
-    if (altered.problem !== undefined) return refuse(ErrorCode.INVALID_CONFIG, altered.problem)
+    if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)
     if (altered.changed) records.push({ kind: 'topic-config-changed', id: topic.id, config: altered.config })
     return { name: request.topic, errorCode: ErrorCode.NONE, errorMessage: null }
   })

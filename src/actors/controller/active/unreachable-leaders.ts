@@ -9,7 +9,7 @@ import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /** So long a broker must have been fenced, by the word of the committed log, and again between two attempts: an election takes less. */
-const patienceMs = 2000
+const graceMs = 2000
 
 export interface TakeOver {
   readonly topicId: TopicId
@@ -24,14 +24,14 @@ export class UnreachableLeaders {
   #since = new Map<MemberId, number>()
 
   /** @param committed  what is decided and not committed may be the word of a controller that is none any more */
-  look (context: LeaderContext, committed: MetadataState, now: number): TakeOver[] {
+  check (context: LeaderContext, committed: MetadataState, now: number): TakeOver[] {
     const { state, leaders } = context
     const since = new Map<MemberId, number>()
     const gone = new Set<MemberId>()
     for (const { nodeId, member, fenced } of state.brokers.values()) {
       if (!fenced || committed.brokers.get(nodeId)?.fenced !== true) continue
       const start = this.#since.get(member) ?? now
-      const due = now - start >= patienceMs
+      const due = now - start >= graceMs
       since.set(member, due ? now : start)
       if (due) gone.add(member)
     }

@@ -86,7 +86,7 @@ export interface BrokerDraining {
 }
 
 /** Its ids are never given to another one. */
-export interface BrokerStruckOff {
+export interface BrokerUnregistered {
   readonly kind: 'broker-struck-off'
   readonly nodeId: NodeId
 }
@@ -123,7 +123,7 @@ export type MetadataRecord =
   BrokerFenced |
   BrokerUnfenced |
   BrokerDraining |
-  BrokerStruckOff |
+  BrokerUnregistered |
   SlotsTaken |
   FeatureFinalized |
   ProducerIdsReserved

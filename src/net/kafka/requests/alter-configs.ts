@@ -17,7 +17,7 @@ interface Outcome {
   readonly errorMessage: string | null
 }
 const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
-const refused = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({
+const rejection = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({
   errorCode,
   errorMessage
 })
@@ -28,7 +28,7 @@ interface Resource {
   readonly replace: boolean
   readonly changes: readonly ConfigChange[]
   /** An operation number that the protocol does not define. */
-  readonly oddOperation?: number | undefined
+  readonly unknownOperation?: number | undefined
 }
 
 /** Replaces all settings of a topic: those that the request does not name go back to their defaults. */
@@ -72,7 +72,8 @@ export function handleIncrementalAlterConfigs (
         operation: operations[configOperation] ?? 'set',
         value
       })),
-      oddOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)?.configOperation
+      unknownOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)
+        ?.configOperation
     }))
   )
   return true
@@ -88,7 +89,7 @@ function alter (
   const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
   const twice = repeated(resources.map(keyOf))
   const outcomes = resources.map(resource =>
-    twice.has(keyOf(resource)) ? refused('the resource is named twice') : decidedHere(resource, context)
+    twice.has(keyOf(resource)) ? rejection('the resource is named twice') : decidedHere(resource, context)
   )
   const topics = resources.filter((_, i) => outcomes[i] === undefined).map((
     { resourceName, replace, changes }
@@ -100,7 +101,7 @@ function alter (
     })
   })
   if (topics.length === 0) {
-    exchange.answer(respond(() => done))
+    exchange.respond(respond(() => done))
     return
   }
   askController(
@@ -112,7 +113,7 @@ function alter (
     ({ results }: ConfigsAltered) => {
       const byName = new Map(topics.map(({ topic }, i) => [topic, results[i]]))
       return respond(topic =>
-        byName.get(topic) ?? refused('the controller said nothing of it', ErrorCode.UNKNOWN_SERVER_ERROR)
+        byName.get(topic) ?? rejection('the controller said nothing of it', ErrorCode.UNKNOWN_SERVER_ERROR)
       )
     }
   )
@@ -120,30 +121,32 @@ function alter (
 
 /** Returns the answer for a resource that needs no controller, or undefined if the controller has to decide. */
 function decidedHere (
-  { resourceType, resourceName, changes, oddOperation }: Resource,
+  { resourceType, resourceName, changes, unknownOperation }: Resource,
   { options }: RequestContext
 ): Outcome | undefined {
   const [again] = repeated(changes.map(({ name }) => name))
-  if (again !== undefined) return refused(`${again} is named twice`)
-  if (oddOperation !== undefined) return refused(`there is no operation ${oddOperation}`)
+  if (again !== undefined) return rejection(`${again} is named twice`)
+  if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
   const empty = changes.find(({ operation, value }) => value === null && operation !== 'delete')
-  if (empty !== undefined) return refused(`${empty.name} has no value`)
+  if (empty !== undefined) return rejection(`${empty.name} has no value`)
   // Only topics have settings that can change. Deleting others succeeds, because Kafka's tools do that to clean up (kafka-reassign-partitions --verify).
   const [first] = changes.filter(({ operation }) => operation !== 'delete')
   switch (resourceType) {
     case configResource.topic:
-      return resourceName === '' ? refused('the name of the topic is missing') : undefined
+      return resourceName === '' ? rejection('the name of the topic is missing') : undefined
     case configResource.broker:
-      if (!isThisBroker(resourceName, options.broker.nodeId)) return refused(`this is broker ${options.broker.nodeId}`)
+      if (!isThisBroker(resourceName, options.broker.nodeId)) {
+        return rejection(`this is broker ${options.broker.nodeId}`)
+      }
       return first === undefined
         ? done
-        : refused(`${first.name} cannot change while the broker runs: its settings are in its configuration`)
+        : rejection(`${first.name} cannot change while the broker runs: its settings are in its configuration`)
     case configResource.clientMetrics:
     case configResource.group:
       return first === undefined
         ? done
-        : refused(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
+        : rejection(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
     default:
-      return refused(`resources of type ${resourceType} have no settings here`)
+      return rejection(`resources of type ${resourceType} have no settings here`)
   }
 }

@@ -24,17 +24,19 @@ export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeout
 export function askController<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: ActorRequest,
+  body: ActorRequest,
   deadlineMs: number,
   failed: (errorCode: number, errorMessage: string) => Response,
   succeeded: (reply: R) => Response
 ): void {
-  callForClient(exchange, context, context.gateway.controller, question, deadlineMs, reply => {
-    exchange.answer(reply.kind === 'undeliverable' ? failed(...refusal(reply as Undeliverable)) : succeeded(reply as R))
+  callForClient(exchange, context, context.gateway.controller, body, deadlineMs, reply => {
+    exchange.respond(
+      reply.kind === 'undeliverable' ? failed(...rejection(reply as Undeliverable)) : succeeded(reply as R)
+    )
   })
 }
 
-function refusal ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {
+function rejection ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {
   return reason === 'expired'
     ? [ErrorCode.REQUEST_TIMED_OUT, 'the controller did not answer in time']
     : [ErrorCode.NOT_CONTROLLER, 'the controller cannot be asked at this moment']

@@ -22,33 +22,33 @@ function coordinatorError (errorCode: number): number {
 /** The controller answers when this thread knows all topics that there are at this moment, or when it cannot find that out: then what is known here must do. */
 const metadataRead = ({ gateway }: RequestContext): Addressed => ({
   target: gateway.controller,
-  question: { kind: 'read-metadata', timeoutMs: 0 }
+  body: { kind: 'read-metadata', timeoutMs: 0 }
 })
 
 /** As {@link askOne}, of whoever runs a group here. @param readsMetadata  the answer depends on what topics there are, see {@link metadataRead} */
 export function askGroup<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: ActorRequest & { readonly groupId: string },
+  body: ActorRequest & { readonly groupId: string },
   deadlineMs: number,
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response,
   readsMetadata = false
 ): void {
-  const target = context.gateway.coordinators.actorOf(question.groupId)
-  if (target === noActor) return exchange.answer(failed(ErrorCode.NOT_COORDINATOR))
+  const target = context.gateway.coordinators.actorOf(body.groupId)
+  if (target === noActor) return exchange.respond(failed(ErrorCode.NOT_COORDINATOR))
   if (!readsMetadata) {
     return askOne(
       exchange,
       context,
       target,
-      question,
+      body,
       deadlineMs,
       errorCode => failed(coordinatorError(errorCode)),
       succeeded
     )
   }
-  askSeveral(exchange, context, [{ target, question }, metadataRead(context)], deadlineMs, ([reply]) => {
+  askSeveral(exchange, context, [{ target, body }, metadataRead(context)], deadlineMs, ([reply]) => {
     context.metadata.currentAtMs = exchange.startedAt
     return reply!.kind === 'undeliverable'
       ? failed(coordinatorError(undeliverableCode(reply as Undeliverable)))
@@ -56,14 +56,17 @@ export function askGroup<R extends Reply, Response> (
   })
 }
 
-export interface GroupQuestions<Asked extends { readonly groupId: string }, Row extends { readonly groupId: string }> {
+export interface GroupRequests<
+  Requested extends { readonly groupId: string },
+  Row extends { readonly groupId: string }
+> {
   /** Each group once. */
-  readonly groups: readonly Asked[]
+  readonly groups: readonly Requested[]
   /** What one coordinator is asked about those that it runs. */
-  question(groups: readonly Asked[]): ActorRequest
+  request(groups: readonly Requested[]): ActorRequest
   rows(reply: Reply): readonly Row[]
   /** The row of a group of which nobody here said anything. */
-  refused(group: Asked, errorCode: number): Row
+  rejected(group: Requested, errorCode: number): Row
   /** See {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
@@ -75,26 +78,29 @@ export interface GroupQuestions<Asked extends { readonly groupId: string }, Row 
 }
 
 /** Asks about several groups: each coordinator once, about all that it runs. */
-export function askGroups<Asked extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
+export function askGroups<Requested extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
   exchange: Exchange,
   context: RequestContext,
-  { groups, question, rows, refused, readsMetadata = false, respond }: GroupQuestions<Asked, Row>
+  { groups, request, rows, rejected, readsMetadata = false, respond }: GroupRequests<Requested, Row>
 ): void {
-  const asked = [...Map.groupBy(groups, ({ groupId }) => context.gateway.coordinators.actorOf(groupId))].filter((
+  const requested = [...Map.groupBy(groups, ({ groupId }) => context.gateway.coordinators.actorOf(groupId))].filter((
     [target]
   ) => target !== noActor)
-  const questions: Addressed[] = asked.map(([target, groups]) => ({ target, question: question(groups) }))
-  if (readsMetadata && asked.length > 0) questions.push(metadataRead(context))
-  askSeveral(exchange, context, questions, groupDeadlineMs, replies => {
-    const said = new Map<string, Row>()
-    for (const [part, reply] of replies.slice(0, asked.length).entries()) {
-      const told = reply.kind === 'undeliverable'
-        ? asked[part]![1].map(group => refused(group, coordinatorError(undeliverableCode(reply as Undeliverable))))
+  const requests: Addressed[] = requested.map(([target, groups]) => ({ target, body: request(groups) }))
+  if (readsMetadata && requested.length > 0) requests.push(metadataRead(context))
+  askSeveral(exchange, context, requests, groupDeadlineMs, replies => {
+    const rowsById = new Map<string, Row>()
+    for (const [part, reply] of replies.slice(0, requested.length).entries()) {
+      const returned = reply.kind === 'undeliverable'
+        ? requested[part]![1].map(group => rejected(group, coordinatorError(undeliverableCode(reply as Undeliverable))))
         : rows(reply)
-      for (const row of told) said.set(row.groupId, row)
+      for (const row of returned) rowsById.set(row.groupId, row)
     }
-    const read = replies[asked.length]
+    const read = replies[requested.length]
     const isCurrent = read?.kind === 'metadata-read' && (read as MetadataRead).errorCode === ErrorCode.NONE
-    return respond(groups.map(group => said.get(group.groupId) ?? refused(group, ErrorCode.NOT_COORDINATOR)), isCurrent)
+    return respond(
+      groups.map(group => rowsById.get(group.groupId) ?? rejected(group, ErrorCode.NOT_COORDINATOR)),
+      isCurrent
+    )
   })
 }

@@ -16,13 +16,13 @@ export function askOne<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
   target: ActorId,
-  question: ActorRequest,
+  body: ActorRequest,
   deadlineMs: number,
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response
 ): void {
-  callForClient(exchange, context, target, question, deadlineMs, reply => {
-    exchange.answer(
+  callForClient(exchange, context, target, body, deadlineMs, reply => {
+    exchange.respond(
       reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R)
     )
   })

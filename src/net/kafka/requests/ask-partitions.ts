@@ -13,32 +13,38 @@ import { undeliverableCode } from './undeliverable.ts'
 
 const deadlineMs = 30_000
 
-export interface PartitionQuestions<Asked extends { readonly index: number }, Answer extends { errorCode: number }> {
+export interface PartitionRequests<
+  Requested extends { readonly index: number },
+  PartitionResult extends { errorCode: number }
+> {
   /** Each by its name, or with an empty name by its id. */
   readonly topics: ReadonlyArray<
-    { readonly name: string, readonly topicId?: string, readonly partitions: readonly Asked[] }
+    { readonly name: string, readonly topicId?: string, readonly partitions: readonly Requested[] }
   >
-  question(asked: Asked): ActorRequest
+  request(requested: Requested): ActorRequest
   /** An error code that needs no partition to know it; 0 by default. */
-  problem?(asked: Asked): number
+  problem?(requested: Requested): number
   /** A partition's part of the response before it is known; `errorCode` is set when it never will be. */
-  unanswered(asked: Asked): Answer
+  emptyResult(requested: Requested): PartitionResult
   /** Fills in the answer for a partition that is to seem empty; without this, clients may not ask about those. */
-  ofEmpty?(asked: Asked, answer: Answer): void
+  ofEmpty?(requested: Requested, result: PartitionResult): void
   /** Fills in a reply, and calls `done` now or later. */
-  answered(reply: Reply, answer: Answer, done: () => void): void
+  onReply(reply: Reply, result: PartitionResult, done: () => void): void
   /** Makes the response; `{ topics }` by default. */
-  respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Answer[] }>): unknown
+  respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly PartitionResult[] }>): unknown
 }
 
 /** Asks every partition once and answers the exchange with a response made of `[{ name, topicId, partitions }]`, in the order of the request. */
-export function askPartitions<Asked extends { readonly index: number }, Answer extends { errorCode: number }> (
+export function askPartitions<
+  Requested extends { readonly index: number },
+  PartitionResult extends { errorCode: number }
+> (
   exchange: Exchange,
   context: RequestContext,
-  questions: PartitionQuestions<Asked, Answer>
+  requests: PartitionRequests<Requested, PartitionResult>
 ): void {
-  const asked = mergedBy(
-    questions.topics,
+  const requested = mergedBy(
+    requests.topics,
     ({ name, topicId = zeroUuid }) => name === '' ? `/${topicId}` : name,
     same => ({ ...same[0]!, partitions: same.flatMap(({ partitions }) => partitions) })
   )
@@ -47,23 +53,23 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
       topicId,
       partitions: distinctBy(partitions, ({ index }) => index)
     }))
-  const answers: Answer[] = []
+  const results: PartitionResult[] = []
   let open = 1
   const settle = (): void => {
     if (--open > 0) return
     let next = 0
-    const topics = asked.map(({ name, topicId, partitions }) => {
+    const topics = requested.map(({ name, topicId, partitions }) => {
       const start = next
       next += partitions.length
-      return { name, topicId, partitions: answers.slice(start, next) }
+      return { name, topicId, partitions: results.slice(start, next) }
     })
-    exchange.answer(questions.respond?.(topics) ?? { topics })
+    exchange.respond(requests.respond?.(topics) ?? { topics })
   }
   const requester: Requester = {
     handleResponse: (part, reply) => {
-      const answer = answers[part]!
-      if (reply.kind !== 'undeliverable') return questions.answered(reply, answer, settle)
-      answer.errorCode = undeliverableCode(reply as Undeliverable)
+      const result = results[part]!
+      if (reply.kind !== 'undeliverable') return requests.onReply(reply, result, settle)
+      result.errorCode = undeliverableCode(reply as Undeliverable)
       settle()
     }
   }
@@ -74,21 +80,21 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
     },
     release: () => {}
   }
-  for (const { name, topicId, partitions } of asked) {
+  for (const { name, topicId, partitions } of requested) {
     const image = context.metadata.find(name, topicId)
     for (const one of partitions) {
-      const answer = questions.unanswered(one)
-      const part = answers.push(answer) - 1
+      const result = requests.emptyResult(one)
+      const part = results.push(result) - 1
       const target = openPartition(image, one.index)
-      const problem = questions.problem?.(one) ?? ErrorCode.NONE
-      if (problem !== ErrorCode.NONE) answer.errorCode = problem
-      else if (questions.ofEmpty !== undefined && seemsEmpty(image, one.index)) questions.ofEmpty(one, answer)
-      else if (target === undefined) answer.errorCode = noPartition(image, name === '' && topicId !== zeroUuid)
-      else if (target.actor === noActor) answer.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+      const problem = requests.problem?.(one) ?? ErrorCode.NONE
+      if (problem !== ErrorCode.NONE) result.errorCode = problem
+      else if (requests.ofEmpty !== undefined && seemsEmpty(image, one.index)) requests.ofEmpty(one, result)
+      else if (target === undefined) result.errorCode = noPartition(image, name === '' && topicId !== zeroUuid)
+      else if (target.actor === noActor) result.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
       else {
         open++
         correlations.push(
-          context.gateway.request(requester, part, target.actor, questions.question(one), 0, deadlineMs)
+          context.gateway.request(requester, part, target.actor, requests.request(one), 0, deadlineMs)
         )
       }
     }

@@ -7,24 +7,24 @@ import type { ActorRequest } from '../../gateway/actor-request.ts'
 
 export interface Addressed {
   readonly target: ActorId
-  readonly question: ActorRequest
+  readonly body: ActorRequest
 }
 
 /** @param respond  makes the response from the replies, in the order of the questions; any of them may be `undeliverable` */
 export function askSeveral (
   exchange: Exchange,
   context: RequestContext,
-  questions: readonly Addressed[],
+  requests: readonly Addressed[],
   deadlineMs: number,
   respond: (replies: readonly Reply[]) => unknown
 ): void {
   const replies: Reply[] = []
   // One more than are asked, until all are: an answer may come at once.
-  let open = questions.length + 1
+  let open = requests.length + 1
   const settle = (): void => {
     if (--open > 0) return
     exchange.work = undefined
-    exchange.answer(respond(replies))
+    exchange.respond(respond(replies))
   }
   const requester = {
     handleResponse: (part: number, reply: Reply): void => {
@@ -39,8 +39,8 @@ export function askSeveral (
     },
     release: () => {}
   }
-  for (const [part, { target, question }] of questions.entries()) {
-    correlations.push(context.gateway.request(requester, part, target, question, 0, deadlineMs))
+  for (const [part, { target, body }] of requests.entries()) {
+    correlations.push(context.gateway.request(requester, part, target, body, 0, deadlineMs))
   }
   settle()
 }

@@ -29,4 +29,4 @@ export const clusterOperations = bits(
 export const topicOperations = bits(read, write, create, remove, alter, describe, describeConfigs, alterConfigs)
 export const groupOperations = bits(read, remove, describe, describeConfigs, alterConfigs)
 /** Where the client has not asked. */
-export const operationsNotAsked = -0x80000000
+export const operationsNotRequested = -0x80000000

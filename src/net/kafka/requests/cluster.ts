@@ -21,7 +21,7 @@ import { clusterStatus as describeImage } from '../../gateway/cluster-status.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController } from './ask-controller.ts'
-import { clusterOperations, operationsNotAsked } from './authorized-operations.ts'
+import { clusterOperations, operationsNotRequested } from './authorized-operations.ts'
 
 const deadlineMs = 30_000
 /** What Kafka's tools call the topic of the metadata, and its name here. */
@@ -52,7 +52,7 @@ export function handleDescribeCluster (
   const isKnown = endpointType === endpointBrokers
   const live = liveBrokers(context).map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack }))
   const fenced = includeFencedBrokers ? context.metadata.cluster.brokers.filter(({ fenced }) => fenced) : []
-  exchange.answer(
+  exchange.respond(
     {
       errorCode: isKnown
         ? ErrorCode.NONE
@@ -69,7 +69,7 @@ export function handleDescribeCluster (
           ...fenced.map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack, isFenced: true }))
         ]
         : [],
-      clusterAuthorizedOperations: includeClusterAuthorizedOperations ? clusterOperations : operationsNotAsked
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
     } satisfies ResponseOf<typeof describeCluster>
   )
   return true
@@ -82,13 +82,13 @@ export function handleDescribeQuorum (
 ): boolean {
   type Response = ResponseOf<typeof describeQuorum>
   type Partition = Response['topics'][number]['partitions'][number]
-  const isAsked = (name: string, index: number): boolean => metadataTopics.has(name) && index === 0
+  const isRequested = (name: string, index: number): boolean => metadataTopics.has(name) && index === 0
   const respond = (partition: Omit<Partition, 'index'>, nodes: Response['nodes'] = []): Response => ({
     errorCode: ErrorCode.NONE,
     topics: request.topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ index }) =>
-        isAsked(name, index)
+        isRequested(name, index)
           ? { index, ...partition }
           : {
             index,
@@ -99,8 +99,8 @@ export function handleDescribeQuorum (
     })),
     nodes
   })
-  if (!request.topics.some(({ name, partitions }) => partitions.some(({ index }) => isAsked(name, index)))) {
-    exchange.answer(respond({ errorCode: ErrorCode.NONE }))
+  if (!request.topics.some(({ name, partitions }) => partitions.some(({ index }) => isRequested(name, index)))) {
+    exchange.respond(respond({ errorCode: ErrorCode.NONE }))
     return true
   }
   askController(

@@ -35,7 +35,7 @@ interface Problem {
 
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
 /** With more resources than this in an answer, the client's next request waits until it is sent. */
-const largeAnswer = 100
+const largeResponse = 100
 
 export function handleDescribeConfigs (
   exchange: Exchange,
@@ -49,7 +49,7 @@ export function handleDescribeConfigs (
     ({ resourceType, resourceName }) => `${resourceType}/${resourceName}`,
     same => ({
       ...same[0]!,
-      configurationKeys: same.some(({ configurationKeys }) => asksForAll(configurationKeys))
+      configurationKeys: same.some(({ configurationKeys }) => wantsAll(configurationKeys))
         ? null
         : same.flatMap(({ configurationKeys }) => configurationKeys!)
     })
@@ -59,16 +59,16 @@ export function handleDescribeConfigs (
   const results = resources.map(({ resourceType, resourceName, configurationKeys }): Result => {
     const described = describe(resourceType, resourceName, context, ofTopic, detail)
     if ('errorCode' in described) return { ...described, resourceType, resourceName, configs: [] }
-    const keys = asksForAll(configurationKeys) ? null : new Set(configurationKeys)
+    const keys = wantsAll(configurationKeys) ? null : new Set(configurationKeys)
     const configs = keys === null ? described : described.filter(({ name }) => keys.has(name))
     return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
   })
-  if (results.length > largeAnswer) exchange.session.holdForLargeAnswer()
-  exchange.answer({ results } satisfies ResponseOf<typeof describeConfigs>)
+  if (results.length > largeResponse) exchange.session.holdForLargeResponse()
+  exchange.respond({ results } satisfies ResponseOf<typeof describeConfigs>)
   return true
 }
 
-const asksForAll = (keys: readonly string[] | null): keys is null => keys === null || keys.length === 0
+const wantsAll = (keys: readonly string[] | null): keys is null => keys === null || keys.length === 0
 
 function describe (
   type: number,
@@ -77,21 +77,21 @@ function describe (
   ofTopic: ReturnType<typeof topicDescriber>,
   detail: Detail
 ): readonly Entry[] | Problem {
-  const refuse = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Problem => ({
+  const rejection = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Problem => ({
     errorCode,
     errorMessage
   })
   switch (type) {
     case configResource.topic: {
       const problem = topicNameProblem(name)
-      if (problem !== undefined) return refuse(problem, ErrorCode.INVALID_TOPIC_EXCEPTION)
+      if (problem !== undefined) return rejection(problem, ErrorCode.INVALID_TOPIC_EXCEPTION)
       const topic = metadata.byName(name)
       return topic === undefined
-        ? refuse(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        ? rejection(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         : ofTopic(topic.config)
     }
     case configResource.broker:
-      if (!isThisBroker(name, options.broker.nodeId)) return refuse(`this is broker ${options.broker.nodeId}`)
+      if (!isThisBroker(name, options.broker.nodeId)) return rejection(`this is broker ${options.broker.nodeId}`)
       return name === ''
         ? []
         : Array.from(
@@ -100,9 +100,9 @@ function describe (
         )
     case configResource.clientMetrics:
     case configResource.group:
-      return name === '' ? refuse('the name is missing') : []
+      return name === '' ? rejection('the name is missing') : []
     default:
-      return refuse(`resources of type ${type} have no settings here`)
+      return rejection(`resources of type ${type} have no settings here`)
   }
 }
 
@@ -166,17 +166,17 @@ export function handleListConfigResources (
 ): boolean {
   type Response = ResponseOf<typeof listConfigResources>
   const known: readonly number[] = Object.values(configResource)
-  const isAsked = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type)
+  const isRequested = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type)
   if (!resourceTypes.every(type => known.includes(type))) {
-    exchange.answer({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] } satisfies Response)
+    exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] } satisfies Response)
     return true
   }
-  const brokers = isAsked(configResource.broker)
+  const brokers = isRequested(configResource.broker)
     ? liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType: configResource.broker }))
     : []
-  const topics = isAsked(configResource.topic)
+  const topics = isRequested(configResource.topic)
     ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))
     : []
-  exchange.answer({ errorCode: ErrorCode.NONE, configResources: [...brokers, ...topics] } satisfies Response)
+  exchange.respond({ errorCode: ErrorCode.NONE, configResources: [...brokers, ...topics] } satisfies Response)
   return true
 }

@@ -1,5 +1,5 @@
 /** What clients ask of pending messages, other than to store them: their state, another time, their end, a list. */
-import type { PendingAnswered, PendingAsk, PendingListed } from '../../../actors/partition/messages.ts'
+import type { PendingReply, PendingCommand, PendingListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { delayedList } from '../../../protocol/apis/delayed-list.ts'
@@ -12,32 +12,32 @@ import { askPartitions } from './ask-partitions.ts'
 const messagesMax = 10_000
 export const pageMessagesMax = 1000
 
-interface AskedPartition {
+interface RequestedPartition {
   readonly index: number
-  readonly messages: PendingAsk['messages']
+  readonly messages: PendingCommand['messages']
 }
-type Answer = ResponseOf<typeof delayedQuery>['topics'][number]['partitions'][number]
-type ListAnswer = ResponseOf<typeof delayedList>['topics'][number]['partitions'][number]
+type PartitionResult = ResponseOf<typeof delayedQuery>['topics'][number]['partitions'][number]
+type ListResult = ResponseOf<typeof delayedList>['topics'][number]['partitions'][number]
 export type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
 interface PendingRequest {
   readonly topics: ReadonlyArray<
-    { readonly name: string, readonly topicId: string, readonly partitions: readonly AskedPartition[] }
+    { readonly name: string, readonly topicId: string, readonly partitions: readonly RequestedPartition[] }
   >
 }
 
 /** Returns the handler of a request that names pending messages and does the same to each of them. */
-export function pendingHandler (action: PendingAsk['action']) {
+export function pendingHandler (action: PendingCommand['action']) {
   return (exchange: Exchange, { topics }: PendingRequest, context: RequestContext): boolean => {
     askPartitions(exchange, context, {
       topics,
       problem: ({ messages }) => messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
-      question: ({ messages }) => ({ kind: 'pending-ask', action, messages }),
-      unanswered: ({ index }): Writable<Answer> => ({ index, errorCode: ErrorCode.NONE }),
-      answered: (reply, answer, done) => {
-        const { errorCode, messages } = reply as PendingAnswered
-        answer.errorCode = errorCode
-        answer.messages = messages
+      request: ({ messages }) => ({ kind: 'pending-command', action, messages }),
+      emptyResult: ({ index }): Writable<PartitionResult> => ({ index, errorCode: ErrorCode.NONE }),
+      onReply: (reply, result, done) => {
+        const { errorCode, messages } = reply as PendingReply
+        result.errorCode = errorCode
+        result.messages = messages
         done()
       }
     })
@@ -52,17 +52,17 @@ export function handleDelayedList (
 ): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ afterOffset }) => ({
+    request: ({ afterOffset }) => ({
       kind: 'pending-list',
       fromMs,
       untilMs,
       afterOffset,
       limit: Math.min(Math.max(limit, 0), pageMessagesMax)
     }),
-    unanswered: ({ index }): Writable<ListAnswer> => ({ index, errorCode: ErrorCode.NONE }),
-    answered: (reply, answer, done) => {
+    emptyResult: ({ index }): Writable<ListResult> => ({ index, errorCode: ErrorCode.NONE }),
+    onReply: (reply, result, done) => {
       const { kind: _kind, correlation: _correlation, ...listed } = reply as PendingListed
-      Object.assign(answer, listed)
+      Object.assign(result, listed)
       done()
     }
   })

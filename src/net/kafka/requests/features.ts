@@ -2,7 +2,7 @@
  * The one feature that the cluster has levels of: what all its brokers understand, on the wire between them and on disk. Kafka's own name for
  * what follows from it is there for clients, which look for it.
  */
-import type { FeatureAnswered } from '../../../actors/controller/messages.ts'
+import type { FeatureReply } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { transactionsTopic } from '../../../base/domain/internal-topics.ts'
 import { featureRange, levelFeature } from '../../../base/versions.ts'
@@ -59,11 +59,11 @@ export function handleUpdateFeatures (
   const problem = features.map(featureProblem).find(found => found !== undefined) ??
     (features.length > 1 ? `${levelFeature} is named ${features.length} times` : undefined)
   if (problem !== undefined) {
-    exchange.answer(respond(ErrorCode.INVALID_UPDATE_VERSION, problem))
+    exchange.respond(respond(ErrorCode.INVALID_UPDATE_VERSION, problem))
     return true
   }
   if (features.length === 0) {
-    exchange.answer(respond(ErrorCode.NONE, null))
+    exchange.respond(respond(ErrorCode.NONE, null))
     return true
   }
   askController(
@@ -72,7 +72,7 @@ export function handleUpdateFeatures (
     { kind: 'finalize-feature', level: features[0]!.maxVersionLevel, validateOnly },
     controllerDeadlineMs(request.timeoutMs),
     respond,
-    ({ errorCode, errorMessage }: FeatureAnswered) => respond(errorCode, errorMessage)
+    ({ errorCode, errorMessage }: FeatureReply) => respond(errorCode, errorMessage)
   )
   return true
 }

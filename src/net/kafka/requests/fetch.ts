@@ -33,10 +33,10 @@ type Response = ResponseOf<typeof fetch>
 type PartitionResponse = Response['topics'][number]['partitions'][number]
 
 /** Bytes of one answer, whatever the client asks for: what one answer holds of the read memory. */
-const answerBytesMax = 8 * 1024 * 1024
+const responseBytesMax = 8 * 1024 * 1024
 const maxWaitMsMax = 300_000
 /** A partition that moves is asked again after so long, where it is then. */
-const askAgainMs = 5
+const retryMs = 5
 /** A partition answers a plan at once; one that does not within this is gone. */
 const planDeadlineMs = 30_000
 
@@ -54,7 +54,7 @@ interface Part {
   /** Where the client is to read instead, {@link noNode}: here. */
   readReplica: NodeId
   /** As the request's sums have it. */
-  tells: boolean
+  hasUpdate: boolean
   plannedBytes: number
   lease: ReadLease | undefined
   /** A question is open at the partition. */
@@ -91,7 +91,7 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
       : ErrorCode.NONE
     if (errorCode !== ErrorCode.NONE) {
       session.fetchEnded()
-      exchange.answer({ errorCode, sessionId: 0, topics: [] } satisfies Response)
+      exchange.respond({ errorCode, sessionId: 0, topics: [] } satisfies Response)
       return true
     }
     fetchSession!.update(request)
@@ -122,7 +122,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   /** Parts whose partition moved while it was watched. */
   #moved: number[] = []
   /** Parts of which there is something to say at once, and bytes that the others have: kept up to date, as each answer asks for them. */
-  #tellingParts = 0
+  #updatedParts = 0
   #plannedBytes = 0
   /** Bytes copied out of partitions' memory. */
   #copiedBytes = 0
@@ -141,7 +141,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#session = session
     this.#incremental = incremental
     this.#bytesMin = request.minBytes
-    this.#bytesMax = Math.min(Math.max(0, request.maxBytes), answerBytesMax)
+    this.#bytesMax = Math.min(Math.max(0, request.maxBytes), responseBytesMax)
     this.#waitMs = Math.min(Math.max(0, request.maxWaitMs), maxWaitMsMax)
     this.#committedOnly = request.isolationLevel === 1
     this.#rack = context.options.enableFollowerRead === true ? request.rackId : ''
@@ -170,7 +170,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       plan: null,
       diverging: null,
       readReplica: noNode,
-      tells: false,
+      hasUpdate: false,
       plannedBytes: 0,
       lease: undefined,
       waiting: false,
@@ -234,7 +234,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
       // The partition goes to another thread while this waits: nothing is lost, it is asked again there.
       this.#open--
-      if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(askAgainMs, { timeUp: () => this.#watchMoved() })
+      if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(retryMs, { timeUp: () => this.#watchMoved() })
       return
     } else {
       this.#dropCopy(part)
@@ -341,17 +341,17 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   /** Whether there is something to say: an error, another place to read from, or as many bytes as the client wants at least. */
   #enough (): boolean {
-    return this.#tellingParts > 0 || this.#plannedBytes >= this.#bytesMin
+    return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
   }
 
   /** Takes a part that has changed into the sums, in place of what it was. */
   #count (part: Part): void {
     const { errorCode, plan, diverging, readReplica, target } = part
-    const tells = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
-    const bytes = tells || plan === null ? 0 : Math.min(plan.bytes, Math.max(0, target.bytesMax))
-    this.#tellingParts += Number(tells) - Number(part.tells)
+    const hasUpdate = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
+    const bytes = hasUpdate || plan === null ? 0 : Math.min(plan.bytes, Math.max(0, target.bytesMax))
+    this.#updatedParts += Number(hasUpdate) - Number(part.hasUpdate)
     this.#plannedBytes += bytes - part.plannedBytes
-    part.tells = tells
+    part.hasUpdate = hasUpdate
     part.plannedBytes = bytes
   }
 
@@ -417,10 +417,10 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       if (
         this.#incremental && records.length === 0 && errorCode === ErrorCode.NONE && readReplica === noNode &&
         diverging === null &&
-        highWatermark === target.toldHighWatermark && logStartOffset === target.toldLogStartOffset
+        highWatermark === target.sentHighWatermark && logStartOffset === target.sentLogStartOffset
       ) continue
-      target.toldHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
-      target.toldLogStartOffset = logStartOffset
+      target.sentHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
+      target.sentLogStartOffset = logStartOffset
       if (records.length > 0) this.#session?.rotate(target)
       let topic = topics[topics.length - 1]
       if (topic === undefined || topic.name !== target.topic || topic.topicId !== target.topicId) {
@@ -449,7 +449,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       })
     }
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
-    this.#exchange.answer(
+    this.#exchange.respond(
       { sessionId: this.#session?.id ?? 0, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response
     )
   }

@@ -24,7 +24,7 @@ const keyTypeTransaction = 1
 /** A client waits this long for the topic's partitions to have leaders; then it asks again. */
 const makeTopicMs = 5000
 
-const nobody = (errorCode: number, errorMessage: string): Found => ({
+const notFound = (errorCode: number, errorMessage: string): Found => ({
   errorCode,
   errorMessage,
   nodeId: -1,
@@ -39,7 +39,7 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
     return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
   }
   if (missing === undefined) {
-    exchange.answer(respond('the partition that it belongs to has no leader at this moment'))
+    exchange.respond(respond('the partition that it belongs to has no leader at this moment'))
     return true
   }
   const { name } = missing
@@ -70,16 +70,16 @@ function findOne (
 ): Found {
   if (keyType === keyTypeTransaction && !transactions.isKnown) {
     // Clients that speak version 4 show the message. librdkafka, which does not, asks again and again unless it is told that it may not.
-    return nobody(
+    return notFound(
       version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
       'this broker has no transactions'
     )
   }
   if (keyType !== keyTypeGroup && keyType !== keyTypeTransaction) {
-    return nobody(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
+    return notFound(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
   }
   const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
-  if (broker === undefined) return nobody(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
+  if (broker === undefined) return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
   const { nodeId, host, port } = broker
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, host, port }
 }

@@ -32,7 +32,7 @@ import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
 import { askSeveral } from './ask-several.ts'
-import { groupOperations, operationsNotAsked } from './authorized-operations.ts'
+import { groupOperations, operationsNotRequested } from './authorized-operations.ts'
 import { mergedBy } from './distinct.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 
@@ -196,7 +196,7 @@ export function handleOffsetCommit (
   return true
 }
 
-interface AskedGroup {
+interface RequestedGroup {
   readonly groupId: string
   readonly topics:
     ReadonlyArray<{ readonly name: string, readonly topicId: string, readonly partitionIndexes: readonly number[] }> |
@@ -204,7 +204,7 @@ interface AskedGroup {
 }
 
 /** Each group, each topic of it and each partition of that once. Where one of them asks for all topics, all it is. */
-function distinctGroups (groups: readonly AskedGroup[]): readonly AskedGroup[] {
+function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
     groupId: same[0]!.groupId,
     topics: same.some(({ topics }) => topics === null) ? null : same.flatMap(({ topics }) => topics!)
@@ -238,7 +238,7 @@ export function handleOffsetFetch (
   const isKnown = (id: TopicId): boolean => context.metadata.byId(id) !== undefined
   const rowOf = (
     fetched: FetchedGroup,
-    asked: AskedGroup,
+    requested: RequestedGroup,
     isCurrent: boolean
   ): { groupId: string, errorCode: number, topics: FetchedTopic[] } => {
     const { groupId } = fetched
@@ -258,21 +258,21 @@ export function handleOffsetFetch (
       ])
     )
     // This broker has heard of it since it asked the coordinator, which was asked about an older topic of that name, or about none.
-    const isNews = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
+    const isNewer = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
     // The group has committed in a topic that is not known here. If that is not certainly deleted, "nothing committed" could be wrong, and a
     // consumer that believed it would skip or repeat records.
     const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
     const errorCode =
-      fetched.errorCode === ErrorCode.NONE && (isBehind || asked.topics?.some(topic => isNews(imageOf(topic))))
+      fetched.errorCode === ErrorCode.NONE && (isBehind || requested.topics?.some(topic => isNewer(imageOf(topic))))
         ? tryAgain
         : fetched.errorCode
     if (errorCode !== ErrorCode.NONE) {
       // Version 1 has no place for an error of the group: each partition carries it. aiokafka and sarama look for it only there, also in
       // later versions. librdkafka, which uses 7 and later, asks again for unstable partitions, and never for others with an error or missing ones.
       const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
-      return { groupId, errorCode, topics: asked.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
+      return { groupId, errorCode, topics: requested.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
     }
-    const wanted = asked.topics ??
+    const wanted = requested.topics ??
       topics.map(({ id }) => ({ name: context.metadata.byId(id)!.name, topicId: id, partitionIndexes: [] }))
     return {
       groupId,
@@ -287,7 +287,7 @@ export function handleOffsetFetch (
   }
   askGroups(exchange, context, {
     groups,
-    question: groups => ({
+    request: groups => ({
       kind: 'offset-fetch',
       groups: groups.map(({ groupId, topics }) => {
         const known = topics?.flatMap(topic => {
@@ -299,7 +299,7 @@ export function handleOffsetFetch (
       requiresStable: request.requireStable
     }),
     rows: reply => (reply as OffsetsFetched).groups,
-    refused: ({ groupId }) => ({ groupId, errorCode: tryAgain, topics: [], others: [] }),
+    rejected: ({ groupId }) => ({ groupId, errorCode: tryAgain, topics: [], others: [] }),
     readsMetadata: true,
     respond: (fetched, isCurrent): Response => {
       const rows = fetched.map((group, at) => rowOf(group, groups[at]!, isCurrent))
@@ -323,7 +323,7 @@ interface FetchedPartition {
 }
 
 function nothingFetched (
-  { name, topicId, partitionIndexes }: NonNullable<AskedGroup['topics']>[number],
+  { name, topicId, partitionIndexes }: NonNullable<RequestedGroup['topics']>[number],
   errorCode: number
 ): FetchedTopic {
   return {
@@ -346,15 +346,15 @@ export function handleOffsetDelete (
 ): boolean {
   type Response = ResponseOf<typeof offsetDelete>
   if (request.groupId === '') {
-    exchange.answer({ errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] } satisfies Response)
+    exchange.respond({ errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] } satisfies Response)
     return true
   }
-  const asked = [...Map.groupBy(request.topics, ({ name }) => name)].map(([name, same]) => ({
+  const requested = [...Map.groupBy(request.topics, ({ name }) => name)].map(([name, same]) => ({
     name,
     image: context.metadata.byName(name),
     indexes: [...new Set(same.flatMap(({ partitions }) => partitions.map(({ index }) => index)))]
   }))
-  const topics = asked.flatMap(({ name, image, indexes }) =>
+  const topics = requested.flatMap(({ name, image, indexes }) =>
     image === undefined
       ? []
       : [{ id: image.id, name, partitions: indexes.filter(index => image.partitions[index] !== undefined) }]
@@ -375,7 +375,7 @@ export function handleOffsetDelete (
         errorCode,
         topics: errorCode !== ErrorCode.NONE
           ? []
-          : asked.map(({ name, image, indexes }) => ({
+          : requested.map(({ name, image, indexes }) => ({
             name,
             partitions: indexes.map(index => ({
               index,
@@ -398,9 +398,9 @@ export function handleDescribeGroups (
   type Response = ResponseOf<typeof describeGroups>
   askGroups(exchange, context, {
     groups: [...new Set(request.groups)].map(groupId => ({ groupId })),
-    question: groups => ({ kind: 'describe-groups', groupIds: groups.map(({ groupId }) => groupId) }),
+    request: groups => ({ kind: 'describe-groups', groupIds: groups.map(({ groupId }) => groupId) }),
     rows: reply => (reply as GroupsDescribed).groups,
-    refused: ({ groupId }, errorCode): DescribedGroup => ({
+    rejected: ({ groupId }, errorCode): DescribedGroup => ({
       errorCode,
       groupId,
       state: 'Dead',
@@ -426,7 +426,7 @@ export function handleDescribeGroups (
           memberMetadata: metadata,
           memberAssignment: assignment
         })),
-        authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotAsked
+        authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotRequested
       }))
     })
   })
@@ -443,8 +443,8 @@ export function handleListGroups (
   const { statesFilter: states, typesFilter: types } = request
   // A thread coordinates nothing by itself: tools ask all brokers, and would list each group several times.
   const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
-  const questions = targets.map(target => ({ target, question: { kind: 'list-groups', states, types } as const }))
-  askSeveral(exchange, context, questions, groupDeadlineMs, (replies): Response => {
+  const requests = targets.map(target => ({ target, body: { kind: 'list-groups', states, types } as const }))
+  askSeveral(exchange, context, requests, groupDeadlineMs, (replies): Response => {
     const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)
     const byId = new Map(groups.map(group => [group.groupId, group]))
     return {
@@ -471,9 +471,9 @@ export function handleDeleteGroups (
 ): boolean {
   askGroups(exchange, context, {
     groups: [...new Set(request.groupNames)].map(groupId => ({ groupId })),
-    question: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),
+    request: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),
     rows: reply => (reply as GroupsDeleted).groups,
-    refused: ({ groupId }, errorCode) => ({ groupId, errorCode }),
+    rejected: ({ groupId }, errorCode) => ({ groupId, errorCode }),
     respond: (results): ResponseOf<typeof deleteGroups> => ({ results })
   })
   return true

@@ -22,16 +22,16 @@ import type { Writable } from './delayed.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 type Request = RequestOf<typeof halfCheck>
-type Answer = ResponseOf<typeof halfCheck>['topics'][number]['partitions'][number]
+type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partitions'][number]
 
 const partitionsMax = 10_000
 const checksMax = 100
 const waitMsMax = 300_000
 /** A partition that is told to answer does so at once; one that does not within this is gone. */
-const answerMsMax = 30_000
+const responseTimeoutMsMax = 30_000
 
 interface Part {
-  readonly answer: Writable<Answer>
+  readonly result: Writable<PartitionResult>
   readonly actor: ActorId
   correlation: number
   isOpen: boolean
@@ -65,12 +65,12 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
         topicId,
         partitions: partitions.map(({ index }) => {
           const target = openPartition(image, index)
-          const answer: Writable<Answer> = { index, errorCode: ErrorCode.NONE }
-          if (isTooLong) answer.errorCode = ErrorCode.INVALID_REQUEST
-          else if (target === undefined) answer.errorCode = noPartition(image, name === '')
-          else if (target.actor === noActor) answer.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
-          this.#parts.push({ answer, actor: target?.actor ?? noActor, correlation: 0, isOpen: false })
-          return answer
+          const result: Writable<PartitionResult> = { index, errorCode: ErrorCode.NONE }
+          if (isTooLong) result.errorCode = ErrorCode.INVALID_REQUEST
+          else if (target === undefined) result.errorCode = noPartition(image, name === '')
+          else if (target.actor === noActor) result.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+          this.#parts.push({ result, actor: target?.actor ?? noActor, correlation: 0, isOpen: false })
+          return result
         })
       }
     })
@@ -80,7 +80,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
     const waitMs = Math.min(Math.max(0, this.#request.maxWaitMs), waitMsMax)
     const limit = Math.min(Math.max(1, this.#request.limit), checksMax)
     this.#exchange.work = this
-    if (this.#parts.some(({ answer }) => answer.errorCode !== ErrorCode.NONE)) this.#isEnded = true
+    if (this.#parts.some(({ result }) => result.errorCode !== ErrorCode.NONE)) this.#isEnded = true
     else {
       this.#timer = this.#context.gateway.onTimer(waitMs, this)
       for (let i = 0; i < this.#parts.length && !this.#isEnded; i++) {
@@ -94,7 +94,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
           part.actor,
           { kind: 'half-poll', group: this.#request.groupId, limit },
           0,
-          waitMs + answerMsMax
+          waitMs + responseTimeoutMsMax
         )
       }
     }
@@ -103,16 +103,16 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
 
   handleResponse (i: number, reply: Reply): void {
     const part = this.#parts[i]!
-    const { answer } = part
+    const { result } = part
     part.isOpen = false
     if (reply.kind === 'half-polled') {
       const { errorCode, messages, records } = reply as HalfPolled
-      answer.errorCode = errorCode
-      answer.messages = messages
+      result.errorCode = errorCode
+      result.messages = messages
       // Borrowed: the answer leaves later.
-      answer.records = messages.length === 0 ? null : records.slice()
-    } else answer.errorCode = undeliverableCode(reply as Undeliverable)
-    if (answer.errorCode !== ErrorCode.NONE || answer.records !== null) this.timeUp()
+      result.records = messages.length === 0 ? null : records.slice()
+    } else result.errorCode = undeliverableCode(reply as Undeliverable)
+    if (result.errorCode !== ErrorCode.NONE || result.records !== null) this.timeUp()
     this.#settle()
   }
 
@@ -137,7 +137,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
     this.timeUp()
   }
 
-  hurry (): void {
+  stopWaiting (): void {
     this.timeUp()
   }
 
@@ -146,6 +146,6 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
   #settle (): void {
     if (--this.#open > 0) return
     this.timeUp()
-    this.#exchange.answer({ topics: this.#topics } satisfies ResponseOf<typeof halfCheck>)
+    this.#exchange.respond({ topics: this.#topics } satisfies ResponseOf<typeof halfCheck>)
   }
 }

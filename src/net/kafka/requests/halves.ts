@@ -8,7 +8,7 @@ import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 import { pageMessagesMax, type Writable } from './delayed.ts'
 
-type StateAnswer = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
+type StateResult = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
 
 export function handleHalfState (
   exchange: Exchange,
@@ -17,16 +17,16 @@ export function handleHalfState (
 ): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ afterOffset }) => ({
+    request: ({ afterOffset }) => ({
       kind: 'half-list',
       afterOffset,
       inDoubtOnly,
       limit: Math.min(Math.max(limit, 0), pageMessagesMax)
     }),
-    unanswered: ({ index }): Writable<StateAnswer> => ({ index, errorCode: ErrorCode.NONE }),
-    answered: (reply, answer, done) => {
+    emptyResult: ({ index }): Writable<StateResult> => ({ index, errorCode: ErrorCode.NONE }),
+    onReply: (reply, result, done) => {
       const { errorCode, prepared, inDoubt, messages } = reply as HalfListed
-      Object.assign(answer, { errorCode, prepared, inDoubt, messages })
+      Object.assign(result, { errorCode, prepared, inDoubt, messages })
       done()
     }
   })

@@ -5,7 +5,7 @@
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
-import type { Question, Reply, Undeliverable } from '../../../runtime/actor.ts'
+import type { RequestBody, Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange, Work } from '../session.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -25,23 +25,23 @@ export class JobClaim implements Requester, Work {
     this.#token = token
   }
 
-  ask (question: Question<ClaimJobs | ClaimJob>, deadlineMs: number): void {
+  ask (body: RequestBody<ClaimJobs | ClaimJob>, deadlineMs: number): void {
     this.#exchange.work = this
-    this.#context.gateway.request(this, 0, this.#target, question, 0, deadlineMs)
+    this.#context.gateway.request(this, 0, this.#target, body, 0, deadlineMs)
   }
 
   handleResponse (_part: number, reply: Reply): void {
     this.#exchange.work = undefined
     if (reply.kind === 'undeliverable') {
-      return this.#exchange.answer({ errorCode: undeliverableCode(reply as Undeliverable) })
+      return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
     const { errorCode, jobs } = reply as JobsClaimed
     // The answer leaves later than the memory of the bodies is somebody else's.
-    this.#exchange.answer({ errorCode, jobs: jobs.map(job => ({ ...job, body: job.body.slice() })) })
+    this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: job.body.slice() })) })
   }
 
   /** The jobs that are there by now are the answer. */
-  hurry (): void {
+  stopWaiting (): void {
     this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token })
   }
 

@@ -2,7 +2,7 @@
 import type { ActorRequest } from '../../gateway/actor-request.ts'
 import {
   isRepeatable,
-  ownIdBytesMax,
+  idempotencyKeyBytesMax,
   ttrMsMax,
   type FinishJob,
   type JobDone,
@@ -50,15 +50,15 @@ export function handleJobPut (
 ): boolean {
   const isSound = jobs.length <= jobsMax &&
     jobs.every(({ tube, priority, delayMs, ttrMs, ownId }) =>
-      isTube(tube) && Buffer.byteLength(ownId) <= ownIdBytesMax && priority >= 0 && priority <= uint32Max &&
+      isTube(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 && priority <= uint32Max &&
       delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax
     )
-  if (!isSound) return refuse(exchange, ErrorCode.INVALID_REQUEST)
-  const question: ActorRequest = {
+  if (!isSound) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  const body: ActorRequest = {
     kind: 'put-jobs',
     jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) }))
   }
-  return askLeader<JobsPut>(exchange, context, question, ({ errorCode, ids, known }) => ({ errorCode, ids, known }))
+  return askLeader<JobsPut>(exchange, context, body, ({ errorCode, ids, known }) => ({ errorCode, ids, known }))
 }
 
 export function handleJobReserve (
@@ -67,14 +67,14 @@ export function handleJobReserve (
   context: RequestContext
 ): boolean {
   if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTube)))) {
-    return refuse(exchange, ErrorCode.INVALID_REQUEST)
+    return reject(exchange, ErrorCode.INVALID_REQUEST)
   }
   const target = leaderFor(exchange, context)
   if (target === undefined) return true
   const claim = new JobClaim(exchange, context, target, token)
   if (endsWait) {
-    claim.hurry()
-    exchange.answer({ errorCode: ErrorCode.NONE })
+    claim.stopWaiting()
+    exchange.respond({ errorCode: ErrorCode.NONE })
   } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token }, deadlineMs)
   else {
     const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
@@ -92,16 +92,16 @@ export function handleJobFinish (
     jobs.every(({ to, delayMs, priority }) =>
       (to === goesOn || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max
     )
-  if (!isSound) return refuse(exchange, ErrorCode.INVALID_REQUEST)
+  if (!isSound) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const target = leaderOf(context)
   // Without the topic there is no job either.
-  if (target === undefined || target === noActor) return refuse(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   askSeveral(
     exchange,
     context,
     jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
       target,
-      question: to === goesOn
+      body: to === goesOn
         ? { kind: 'extend-job', id, token }
         : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
     })),
@@ -126,7 +126,7 @@ export function handleJobFind (
   context: RequestContext
 ): boolean {
   const wanted = states[state]
-  if (wanted === undefined || (id === 0 && !isTube(tube))) return refuse(exchange, ErrorCode.INVALID_REQUEST)
+  if (wanted === undefined || (id === 0 && !isTube(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return askLeader<JobFound>(exchange, context, {
     kind: 'find-job',
     id,
@@ -146,7 +146,7 @@ export function handleJobTubes (
   context: RequestContext
 ): boolean {
   const lists = kick <= 0 && pauseMs < 0
-  if ((tube !== '' || !lists) && !isTube(tube)) return refuse(exchange, ErrorCode.INVALID_REQUEST)
+  if ((tube !== '' || !lists) && !isTube(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (lists) {
     return askLeader<TubesListed>(exchange, context, {
       kind: 'list-tubes',
@@ -170,7 +170,7 @@ export function handleJobTubes (
 function askLeader<R extends Reply> (
   exchange: Exchange,
   context: RequestContext,
-  question: ActorRequest,
+  body: ActorRequest,
   succeeded: (reply: R) => unknown
 ): boolean {
   const target = leaderFor(exchange, context)
@@ -179,9 +179,9 @@ function askLeader<R extends Reply> (
       exchange,
       context,
       target,
-      question,
+      body,
       deadlineMs,
-      errorCode => ({ errorCode: isRepeatable(question) ? errorCode : unknown(errorCode) }),
+      errorCode => ({ errorCode: isRepeatable(body) ? errorCode : unknown(errorCode) }),
       succeeded
     )
   }
@@ -197,7 +197,7 @@ function leaderFor (exchange: Exchange, context: RequestContext): ActorId | unde
   const target = leaderOf(context)
   if (target === undefined) makeTopic(exchange, context)
   else if (target !== noActor) return target
-  else refuse(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  else reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   return undefined
 }
 
@@ -224,8 +224,8 @@ function makeTopic (exchange: Exchange, context: RequestContext): void {
   )
 }
 
-function refuse (exchange: Exchange, errorCode: ErrorCode): true {
-  exchange.answer({ errorCode })
+function reject (exchange: Exchange, errorCode: ErrorCode): true {
+  exchange.respond({ errorCode })
   return true
 }
 

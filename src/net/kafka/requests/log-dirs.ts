@@ -16,24 +16,24 @@ export function handleDescribeLogDirs (
   type Response = ResponseOf<typeof describeLogDirs>
   // Tools ask all brokers and add up what they say: a thread holds nothing that its broker does not tell.
   if (exchange.session.thread !== undefined) {
-    exchange.answer({ results: [] } satisfies Response)
+    exchange.respond({ results: [] } satisfies Response)
     return true
   }
   const { metadata, options } = context
-  const asked = request.topics ??
+  const requested = request.topics ??
     Array.from(metadata.topics(), ({ name, partitions }) => ({ name, partitions: [...partitions.keys()] }))
   const isHere = (name: string, index: number): boolean =>
     (metadata.byName(name)?.partitions[index]?.actor ?? noActor) !== noActor
   askPartitions(exchange, context, {
-    topics: asked.map(({ name, partitions }) => ({
+    topics: requested.map(({ name, partitions }) => ({
       name,
       partitions: partitions.filter(index => isHere(name, index)).map(index => ({ index }))
     })),
-    question: () => ({ kind: 'describe-log' }),
-    unanswered: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
-    answered: (reply, answer, done) => {
+    request: () => ({ kind: 'describe-log' }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
+    onReply: (reply, result, done) => {
       const { errorCode, bytes, lag } = reply as LogDescribed
-      Object.assign(answer, { errorCode, partitionSize: bytes, offsetLag: lag })
+      Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag })
       done()
     },
     // A replica that does not answer has no size to tell, and the response no place for its error.

@@ -11,7 +11,7 @@ import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ThreadAddresses } from '../thread-addresses.ts'
 import { askController } from './ask-controller.ts'
-import { clusterOperations, operationsNotAsked, topicOperations } from './authorized-operations.ts'
+import { clusterOperations, operationsNotRequested, topicOperations } from './authorized-operations.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from './distinct.ts'
 import { topicDefaults } from './topic-defaults.ts'
@@ -27,16 +27,16 @@ const largePartitions = 1000
 /** A client that asked for a topic which is created by that waits this long for its partitions to have leaders. */
 const autoCreateMs = 5000
 
-export function handleMetadata (exchange: Exchange, asked: MetadataRequest, context: RequestContext): boolean {
+export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
   // Version 0 has no null: there an empty list asks for all topics.
-  const request = exchange.version === 0 && asked.topics?.length === 0 ? { ...asked, topics: null } : asked
+  const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
   const missing = namesToCreate(request, context)
   if (missing.length === 0) {
     const response = describe(request, context)
     if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) {
-      exchange.session.holdForLargeAnswer()
+      exchange.session.holdForLargeResponse()
     }
-    exchange.answer(response)
+    exchange.respond(response)
     return true
   }
   askController(
@@ -52,7 +52,7 @@ export function handleMetadata (exchange: Exchange, asked: MetadataRequest, cont
     () => describe(request, context),
     (reply: TopicsCreated) => {
       // The controller may have refused one of the names; the others are in the image by now.
-      const refused = new Map(
+      const rejected = new Map(
         reply.results.filter(result =>
           result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
         )
@@ -62,7 +62,7 @@ export function handleMetadata (exchange: Exchange, asked: MetadataRequest, cont
       return {
         ...response,
         topics: response.topics.map(topic =>
-          refused.has(topic.name ?? '') ? { ...topic, errorCode: refused.get(topic.name!)! } : topic
+          rejected.has(topic.name ?? '') ? { ...topic, errorCode: rejected.get(topic.name!)! } : topic
         )
       }
     }
@@ -83,7 +83,7 @@ function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, con
 function describe (request: MetadataRequest, context: RequestContext): MetadataResponse {
   const { topics } = request
   const { threads } = context.options
-  const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotAsked
+  const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotRequested
   const described = topics === null
     ? [...context.metadata.topics()].map(topic => ({
       ...describeTopic(topic, context, threads),
@@ -108,7 +108,7 @@ function describe (request: MetadataRequest, context: RequestContext): MetadataR
     clusterId: context.options.broker.clusterId,
     controllerId: controllerOf(context),
     topics: described,
-    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotAsked
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
   }
 }
 
@@ -156,10 +156,10 @@ export function handleDescribeTopicPartitions (
     : [...context.metadata.topics()].map(topic => topic.name)).toSorted()
   const described: Array<PagedResponse['topics'][number]> = []
   let nextCursor: PagedResponse['nextCursor'] = null
-  let room = Math.min(Math.max(1, responsePartitionLimit), 2000)
+  let remaining = Math.min(Math.max(1, responsePartitionLimit), 2000)
   for (const name of names) {
     if (cursor !== null && name < cursor.topicName) continue
-    if (room === 0) {
+    if (remaining === 0) {
       nextCursor = { topicName: name, partitionIndex: 0 }
       break
     }
@@ -176,19 +176,19 @@ export function handleDescribeTopicPartitions (
     }
     const start = cursor !== null && name === cursor.topicName ? Math.max(0, cursor.partitionIndex) : 0
     const topic = describeTopic(image, context)
-    const page = topic.partitions.slice(start, start + room)
+    const page = topic.partitions.slice(start, start + remaining)
     described.push({
       ...topic,
       topicId: image.id,
       partitions: page.map(partition => ({ ...partition, eligibleLeaderReplicas: [], lastKnownElr: [] })),
       topicAuthorizedOperations: topicOperations
     })
-    room -= page.length
+    remaining -= page.length
     if (start + page.length < topic.partitions.length) {
       nextCursor = { topicName: name, partitionIndex: start + page.length }
       break
     }
   }
-  exchange.answer({ topics: described, nextCursor } satisfies PagedResponse)
+  exchange.respond({ topics: described, nextCursor } satisfies PagedResponse)
   return true
 }

@@ -10,7 +10,7 @@ export const currentMs = 1000
 type Topics = OffsetCommit['topics']
 type Partition = Topics[number]['partitions'][number]
 
-interface AskedTopic {
+interface RequestedTopic {
   readonly name: string
   /** Left out in versions that name topics only. */
   readonly topicId?: string
@@ -24,7 +24,7 @@ interface AskedTopic {
   >
 }
 
-interface AnsweredTopics {
+interface TopicResults {
   topics: Array<{ name: string, topicId: string, partitions: Array<{ index: number, errorCode: number }> }>
 }
 
@@ -32,21 +32,21 @@ export interface OffsetsToCommit {
   /** For the coordinator. */
   readonly topics: Topics
   /** @param codeOf  the coordinator's answer for each of its partitions, in order */
-  respond(codeOf: (part: number) => number): AnsweredTopics
+  respond(codeOf: (part: number) => number): TopicResults
   /** A topic was deleted meanwhile, and takes its offsets with it. The client may have read a new one of that name. */
   isLost(): boolean
 }
 
 /** Topics and partitions that do not exist are answered here; the coordinator gets the rest. @param unknown  the error for a topic that does not exist */
 export function offsetsToCommit (
-  asked: readonly AskedTopic[],
+  requested: readonly RequestedTopic[],
   unknown: number,
   { metadata }: RequestContext
 ): OffsetsToCommit {
   const open: Array<{ errorCode: number }> = []
   const topics: Array<Topics[number]> = []
   const response = {
-    topics: asked.map(({ name, topicId = zeroUuid, partitions }) => {
+    topics: requested.map(({ name, topicId = zeroUuid, partitions }) => {
       const image = metadata.find(name, topicId)
       const known: Partition[] = []
       const rows = partitions.map(({ index, committedOffset, committedLeaderEpoch, committedMetadata }) => {

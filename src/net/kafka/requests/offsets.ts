@@ -41,37 +41,37 @@ export function handleListOffsets (
       timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity)
         ? ErrorCode.NONE
         : ErrorCode.UNSUPPORTED_VERSION,
-    question: ({ timestamp, currentLeaderEpoch }) => ({
+    request: ({ timestamp, currentLeaderEpoch }) => ({
       kind: 'list-offset',
       timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
       leaderEpoch: currentLeaderEpoch,
       committedOnly: isolationLevel === 1
     }),
-    unanswered: ({ index }) => ({
+    emptyResult: ({ index }) => ({
       index,
       errorCode: ErrorCode.NONE as number,
       timestamp: -1,
       offset: -1,
       leaderEpoch: -1
     }),
-    ofEmpty: ({ timestamp }, answer) => {
-      if (boundaries.includes(timestamp)) answer.offset = 0
+    ofEmpty: ({ timestamp }, result) => {
+      if (boundaries.includes(timestamp)) result.offset = 0
     },
-    answered: (reply, answer, done) => {
+    onReply: (reply, result, done) => {
       const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
       // Clients of earlier versions do not know the error, and would give up. Both mean: ask again.
-      answer.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
+      result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
         : errorCode
-      answer.leaderEpoch = leaderEpoch
-      answer.offset = offset
+      result.leaderEpoch = leaderEpoch
+      result.offset = offset
       if (plan === null) return done()
       context.reader.findTimestamp(plan, (error, found) => {
-        if (error !== undefined) answer.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+        if (error !== undefined) result.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
         if (found !== undefined) {
-          answer.offset = found.offset
-          answer.timestamp = found.timestamp
-          answer.leaderEpoch = found.leaderEpoch
+          result.offset = found.offset
+          result.timestamp = found.timestamp
+          result.leaderEpoch = found.leaderEpoch
         }
         done()
       })
@@ -88,11 +88,11 @@ export function handleOffsetForLeaderEpoch (
 ): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
-    unanswered: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, leaderEpoch: -1, endOffset: -1 }),
-    answered: (reply, answer, done) => {
+    request: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, leaderEpoch: -1, endOffset: -1 }),
+    onReply: (reply, result, done) => {
       const { errorCode, leaderEpoch, endOffset } = reply as EpochEnded
-      Object.assign(answer, { errorCode, leaderEpoch, endOffset })
+      Object.assign(result, { errorCode, leaderEpoch, endOffset })
       done()
     }
   })
@@ -105,24 +105,24 @@ export function handleDescribeProducers (
   request: RequestOf<typeof describeProducers>,
   context: RequestContext
 ): boolean {
-  type Answer = ResponseOf<typeof describeProducers>['topics'][number]['partitions'][number]
+  type PartitionResult = ResponseOf<typeof describeProducers>['topics'][number]['partitions'][number]
   askPartitions(exchange, context, {
     topics: request.topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: partitionIndexes.map(index => ({ index }))
     })),
-    question: () => ({ kind: 'describe-producers' }),
-    unanswered: ({ index }): { -readonly [K in keyof Answer]: Answer[K] } => ({
+    request: () => ({ kind: 'describe-producers' }),
+    emptyResult: ({ index }): { -readonly [K in keyof PartitionResult]: PartitionResult[K] } => ({
       index,
       errorCode: ErrorCode.NONE,
       activeProducers: []
     }),
     // Kafka's tool looks for hanging transactions in all topics.
     ofEmpty: () => {},
-    answered: (reply, answer, done) => {
+    onReply: (reply, result, done) => {
       const { errorCode, producers } = reply as ProducersDescribed
-      answer.errorCode = errorCode
-      answer.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({
+      result.errorCode = errorCode
+      result.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({
         ...producer,
         coordinatorEpoch: coordinatorTerm,
         currentTxnStartOffset: transactionStart
@@ -141,12 +141,12 @@ export function handleDeleteRecords (
 ): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ offset }) => ({ kind: 'delete-records', offset }),
-    unanswered: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, lowWatermark: -1 }),
-    answered: (reply, answer, done) => {
+    request: ({ offset }) => ({ kind: 'delete-records', offset }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, lowWatermark: -1 }),
+    onReply: (reply, result, done) => {
       const { errorCode, logStartOffset } = reply as RecordsDeleted
-      answer.errorCode = errorCode
-      answer.lowWatermark = logStartOffset
+      result.errorCode = errorCode
+      result.lowWatermark = logStartOffset
       done()
     }
   })

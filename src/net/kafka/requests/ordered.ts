@@ -27,30 +27,30 @@ export function handleOrderedSlots (
   context: RequestContext
 ): boolean {
   const topic = context.metadata.find(name, topicId)
-  if (topic === undefined || isInternal(topic)) exchange.answer({ errorCode: noPartition(topic, name === '') })
+  if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })
   else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) {
-    exchange.answer({ errorCode: ErrorCode.INVALID_REQUEST })
+    exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST })
   } else {
     const partitions = partitionsOf(topic, slots.length === 0 ? allSlots : slots)
     // A slot never changes its partition: what this thread has heard is right, however old.
-    if (slots.length === 0 || !partitions.includes(-1)) exchange.answer({ errorCode: ErrorCode.NONE, partitions })
+    if (slots.length === 0 || !partitions.includes(-1)) exchange.respond({ errorCode: ErrorCode.NONE, partitions })
     else {
       askController<SlotsAssigned, object>(
         exchange,
         context,
         { kind: 'assign-slots', topicId: topic.id, slots },
         deadlineMs,
-        (errorCode, errorMessage) => told({ errorCode, errorMessage, partitions: [] }, context),
-        ({ errorCode, errorMessage, partitions }) => told({ errorCode, errorMessage, partitions }, context)
+        (errorCode, errorMessage) => counted({ errorCode, errorMessage, partitions: [] }, context),
+        ({ errorCode, errorMessage, partitions }) => counted({ errorCode, errorMessage, partitions }, context)
       )
     }
   }
   return true
 }
 
-function told (answer: ResponseOf<typeof orderedSlots>, context: RequestContext): ResponseOf<typeof orderedSlots> {
-  if (answer.errorCode !== ErrorCode.NONE) context.metrics.add(metrics.orderedRoutingFailures, 1)
-  return answer
+function counted (result: ResponseOf<typeof orderedSlots>, context: RequestContext): ResponseOf<typeof orderedSlots> {
+  if (result.errorCode !== ErrorCode.NONE) context.metrics.add(metrics.orderedRoutingFailures, 1)
+  return result
 }
 
 export function handleOrderedProduce (
@@ -69,12 +69,12 @@ export function handleOrderedProduce (
       partitions: topic === undefined ? slots.map(() => -1) : partitionsOf(topic, slots)
     }
   })
-  const questions = routed.flatMap(({ topic, slots, partitions }): ActorRequest[] =>
+  const requests = routed.flatMap(({ topic, slots, partitions }): ActorRequest[] =>
     topic === undefined || isInternal(topic) || !partitions.includes(-1)
       ? []
       : [{ kind: 'assign-slots', topicId: topic.id, slots }]
   )
-  if (questions.length === 0) {
+  if (requests.length === 0) {
     return handleProduce(exchange, {
       transactionalId: null,
       countsDuplicates: false,
@@ -91,19 +91,19 @@ export function handleOrderedProduce (
   askSeveral(
     exchange,
     context,
-    questions.map(question => ({ target: context.gateway.controller, question })),
+    requests.map(body => ({ target: context.gateway.controller, body })),
     deadlineMs,
     replies => {
-      const refusal = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) =>
+      const rejection = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) =>
         errorCode !== ErrorCode.NONE
       )
-      if (refusal !== undefined) context.metrics.add(metrics.orderedRoutingFailures, 1)
-      const problem = refusal === undefined
+      if (rejection !== undefined) context.metrics.add(metrics.orderedRoutingFailures, 1)
+      const problem = rejection === undefined
         ? {
           errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
           errorMessage: 'the message group has a partition only now: send it again'
         }
-        : { errorCode: refusal.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: refusal.errorMessage ?? null }
+        : { errorCode: rejection.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: rejection.errorMessage ?? null }
       return {
         topics: routed.map(({ name, topicId, partitions }) => ({
           name,

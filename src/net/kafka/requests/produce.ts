@@ -95,11 +95,11 @@ function start (produce: ProduceRequest): boolean {
 const none: readonly never[] = []
 
 /** Lists are made in their full length: one that grows takes memory for 17 elements with the first. */
-function unansweredTopic ({ name, topicId, partitions }: TopicRequest): TopicResult {
-  return { name, topicId, partitions: partitions.map(unanswered) }
+function emptyTopicResult ({ name, topicId, partitions }: TopicRequest): TopicResult {
+  return { name, topicId, partitions: partitions.map(emptyResult) }
 }
 
-function unanswered ({ index }: TopicRequest['partitions'][number]): Result {
+function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
   return {
     index,
     errorCode: ErrorCode.NONE,
@@ -174,15 +174,15 @@ class ProduceRequest implements Requester {
     const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
       ? DelayProblem.featureLevel
       : DelayProblem.none
-    let refusal = problem === DelayProblem.none ? ErrorCode.NONE : delayErrorCode(problem)
-    if (acks < -1 || acks > 1) refusal = ErrorCode.INVALID_REQUIRED_ACKS
-    else if (!this.#exchange.api.serves(this.#exchange.version)) refusal = ErrorCode.UNSUPPORTED_VERSION
+    let rejection = problem === DelayProblem.none ? ErrorCode.NONE : delayErrorCode(problem)
+    if (acks < -1 || acks > 1) rejection = ErrorCode.INVALID_REQUIRED_ACKS
+    else if (!this.#exchange.api.serves(this.#exchange.version)) rejection = ErrorCode.UNSUPPORTED_VERSION
     // Without it batches of transactions are refused.
     const transaction = transactionalId === null || !this.#context.gateway.transactions.isKnown
       ? undefined
       : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
     const { thread } = this.#exchange.session
-    const topics = this.#topics = this.#request.topics.map(unansweredTopic)
+    const topics = this.#topics = this.#request.topics.map(emptyTopicResult)
     const results = this.#results = topics.length === 1
       ? topics[0]!.partitions
       : topics.flatMap(({ partitions }) => partitions)
@@ -199,9 +199,9 @@ class ProduceRequest implements Requester {
             : ErrorCode.NOT_LEADER_OR_FOLLOWER
         } else if (records === null) {
           result.errorCode = ErrorCode.INVALID_RECORD
-        } else if (refusal !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
-          this.#context.gateway.giveBack(target.actor, records.length)
-          result.errorCode = refusal === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : refusal
+        } else if (rejection !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
+          this.#context.gateway.release(target.actor, records.length)
+          result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
           if (problem !== DelayProblem.none) describeProblem(problem, -1, result)
         } else {
           this.#open++
@@ -256,7 +256,7 @@ class ProduceRequest implements Requester {
       if (failed) this.#exchange.session.end('a batch without acknowledgement was refused')
       return
     }
-    this.#exchange.answer(
+    this.#exchange.respond(
       (failed && this.#exchange.session.takesHints ? this.#withHints() : { topics: this.#topics }) satisfies Response
     )
   }

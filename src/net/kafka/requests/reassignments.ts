@@ -87,7 +87,7 @@ export function handleElectLeaders (
     topics: byTopic((partitions ?? []).map(one => ({ ...one, errorCode, errorMessage })), errorRow)
   })
   if (electionType !== electPreferred && electionType !== electUnclean) {
-    exchange.answer(failed(ErrorCode.INVALID_REQUEST, `there are no elections of type ${electionType}`))
+    exchange.respond(failed(ErrorCode.INVALID_REQUEST, `there are no elections of type ${electionType}`))
     return true
   }
   askController(

@@ -35,7 +35,7 @@ export function handleCreateTopics (
   const topics = request.topics.filter(({ name }, i) => !twice.has(name) && problems[i] === undefined).map(topic =>
     topicRequest(topic, defaults)
   )
-  const refused = [
+  const rejected = [
     ...request.topics.flatMap(({ name }, i) =>
       problems[i] === undefined ? [] : [{ name, ...problems[i], configs: [] }]
     ),
@@ -49,7 +49,7 @@ export function handleCreateTopics (
   const describe = topicDescriber(context.options.brokerSettings)
   const succeeded = (results: readonly TopicResult[]): Response => ({
     topics: [
-      ...refused,
+      ...rejected,
       ...results.map(({ name, id, errorCode, errorMessage, partitions, replicas, config }) => ({
         name,
         topicId: id,
@@ -62,7 +62,7 @@ export function handleCreateTopics (
     ]
   })
   if (topics.length === 0) {
-    exchange.answer(succeeded([]))
+    exchange.respond(succeeded([]))
     return true
   }
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
@@ -72,7 +72,7 @@ export function handleCreateTopics (
     { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs },
     controllerDeadlineMs(timeoutMs),
     (errorCode, errorMessage): Response => ({
-      topics: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
+      topics: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
     }),
     ({ results }: TopicsCreated) => succeeded(results)
   )
@@ -150,7 +150,7 @@ export function handleCreatePartitions (
 ): boolean {
   type Response = ResponseOf<typeof createPartitions>
   const twice = repeated(request.topics.map(({ name }) => name))
-  const refused = [...twice].map(name => ({
+  const rejected = [...twice].map(name => ({
     name,
     errorCode: ErrorCode.INVALID_REQUEST,
     errorMessage: 'the topic is named twice in one request'
@@ -161,7 +161,7 @@ export function handleCreatePartitions (
     assignments: assignments?.map(({ brokerIds }) => brokerIds as NodeId[]) ?? null
   }))
   if (topics.length === 0) {
-    exchange.answer({ results: refused } satisfies Response)
+    exchange.respond({ results: rejected } satisfies Response)
     return true
   }
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
@@ -171,9 +171,9 @@ export function handleCreatePartitions (
     { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
     controllerDeadlineMs(timeoutMs),
     (errorCode, errorMessage): Response => ({
-      results: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
+      results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
     }),
-    ({ results }: PartitionsCreated): Response => ({ results: [...refused, ...results] })
+    ({ results }: PartitionsCreated): Response => ({ results: [...rejected, ...results] })
   )
   return true
 }
@@ -187,7 +187,7 @@ export function handleDeleteTopics (
   const isNamedOnce = ({ name, topicId }: { readonly name: string | null, readonly topicId: string }): boolean =>
     (name === null) !== (topicId === zeroUuid)
   const errorMessage = 'a topic is named either by its name or by its id'
-  const refused = request.topics.filter(topic => !isNamedOnce(topic)).map(({ name, topicId }) => ({
+  const rejected = request.topics.filter(topic => !isNamedOnce(topic)).map(({ name, topicId }) => ({
     name,
     topicId,
     errorCode: ErrorCode.INVALID_REQUEST,
@@ -201,7 +201,7 @@ export function handleDeleteTopics (
     }))
   ]
   if (topics.length === 0) {
-    exchange.answer({ topics: refused } satisfies Response)
+    exchange.respond({ topics: rejected } satisfies Response)
     return true
   }
   askController(
@@ -211,13 +211,13 @@ export function handleDeleteTopics (
     controllerDeadlineMs(request.timeoutMs),
     (errorCode, errorMessage): Response => ({
       topics: [
-        ...refused,
+        ...rejected,
         ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))
       ]
     }),
     ({ results }: TopicsDeleted): Response => ({
       topics: [
-        ...refused,
+        ...rejected,
         ...results.map(({ name, id, errorCode, errorMessage }) => ({
           name,
           topicId: id ?? zeroUuid,

@@ -55,16 +55,16 @@ function errorFor ({ api, version }: Exchange, errorCode: number): number {
   return version < fenced ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.PRODUCER_FENCED
 }
 
-interface Asking {
+interface ProducerFields {
   readonly transactionalId: string
   readonly producerId: number
   readonly producerEpoch: number
 }
 
 /** What the coordinator is told of who asks. */
-function asker (
+function requester (
   { session }: Exchange,
-  { transactionalId, producerId, producerEpoch }: Asking
+  { transactionalId, producerId, producerEpoch }: ProducerFields
 ): Pick<EndTransaction, 'transactionalId' | 'producerId' | 'epoch' | 'connection'> {
   return { transactionalId, producerId, epoch: producerEpoch, connection: session.openedAt }
 }
@@ -84,18 +84,18 @@ function coordinatorOf (
 function askCoordinator<R extends ProducerReady | TransactionJoined | TransactionDecided, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: ActorRequest & { readonly transactionalId: string },
+  body: ActorRequest & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response
 ): void {
-  const found = coordinatorOf(question.transactionalId, context)
-  if ('errorCode' in found) exchange.answer(failed(found.errorCode))
+  const found = coordinatorOf(body.transactionalId, context)
+  if ('errorCode' in found) exchange.respond(failed(found.errorCode))
   else {
     askOne(
       exchange,
       context,
       found.target,
-      question,
+      body,
       deadlineMs,
       errorCode => failed(coordinatorError(errorCode)),
       (reply: R) => {
@@ -127,15 +127,15 @@ export function handleInitProducerId (
 ): boolean {
   type Response = ResponseOf<typeof initProducerId>
   // Somebody else got another producer id for the same transactional id.
-  const meant = (errorCode: number): number =>
+  const mapErrorCode = (errorCode: number): number =>
     errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
   const failed = (errorCode: number): Response => ({
-    errorCode: errorFor(exchange, meant(errorCode)),
+    errorCode: errorFor(exchange, mapErrorCode(errorCode)),
     producerId: -1,
     producerEpoch: -1
   })
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
-  if ((producerId === -1) !== (producerEpoch === -1)) exchange.answer(failed(ErrorCode.INVALID_REQUEST))
+  if ((producerId === -1) !== (producerEpoch === -1)) exchange.respond(failed(ErrorCode.INVALID_REQUEST))
   else if (transactionalId === null) {
     askOne(
       exchange,
@@ -157,7 +157,7 @@ export function handleInitProducerId (
     askCoordinator(
       exchange,
       context,
-      { kind: 'init-producer', ...asker(exchange, { ...request, transactionalId }), connection, timeoutMs },
+      { kind: 'init-producer', ...requester(exchange, { ...request, transactionalId }), connection, timeoutMs },
       failed,
       ({ errorCode, producerId, epoch }: ProducerReady): Response =>
         errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
@@ -167,8 +167,8 @@ export function handleInitProducerId (
 }
 
 type AddPartitions = RequestOf<typeof addPartitionsToTxn>
-type AskedTopics = AddPartitions['topics']
-type AnsweredTopics = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
+type RequestedTopics = AddPartitions['topics']
+type TopicResults = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
 
 /** Up to version 3 one transaction, later several. */
 export function handleAddPartitionsToTxn (
@@ -177,42 +177,42 @@ export function handleAddPartitionsToTxn (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof addPartitionsToTxn>
-  const asked = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
-  const answered: AnsweredTopics[] = []
-  const questions: Addressed[] = []
+  const requested = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
+  const results: TopicResults[] = []
+  const requests: Addressed[] = []
   /** Of each question: the transaction. */
   const parts: number[] = []
-  for (const [at, one] of asked.entries()) {
+  for (const [at, one] of requested.entries()) {
     const coordinator = coordinatorOf(one.transactionalId, context)
     const found = 'errorCode' in coordinator
-      ? answerAll(one.topics, () => coordinator.errorCode)
+      ? resultsForAll(one.topics, () => coordinator.errorCode)
       : participantsOf(one.topics, context)
     if ('target' in coordinator && 'participants' in found) {
       parts.push(at)
-      questions.push({
+      requests.push({
         target: coordinator.target,
-        question: {
+        body: {
           kind: 'join-transaction',
-          ...asker(exchange, one),
+          ...requester(exchange, one),
           topics: found.participants,
           adds: !one.verifyOnly,
           waitMs
         }
       })
-    } else answered[at] = found as AnsweredTopics
+    } else results[at] = found as TopicResults
   }
-  askSeveral(exchange, context, questions, deadlineMs, (replies): Response => {
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
     for (const [part, reply] of replies.entries()) {
-      answered[parts[part]!] = joinedTopics(exchange, asked[parts[part]!]!.topics, reply, context)
+      results[parts[part]!] = joinedTopics(exchange, requested[parts[part]!]!.topics, reply, context)
     }
     return exchange.version < 4
-      ? { topics: answered[0]! }
-      : { transactions: asked.map(({ transactionalId }, at) => ({ transactionalId, topics: answered[at]! })) }
+      ? { topics: results[0]! }
+      : { transactions: requested.map(({ transactionalId }, at) => ({ transactionalId, topics: results[at]! })) }
   })
   return true
 }
 
-function answerAll (topics: AskedTopics, codeOf: (name: string, index: number) => number): AnsweredTopics {
+function resultsForAll (topics: RequestedTopics, codeOf: (name: string, index: number) => number): TopicResults {
   return topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(index => ({ index, errorCode: codeOf(name, index) }))
@@ -221,14 +221,14 @@ function answerAll (topics: AskedTopics, codeOf: (name: string, index: number) =
 
 /** By id; or, if one of them cannot take part, what to answer: then none does. */
 function participantsOf (
-  topics: AskedTopics,
+  topics: RequestedTopics,
   { metadata }: RequestContext
-): { participants: Participants } | AnsweredTopics {
+): { participants: Participants } | TopicResults {
   const problemOf = (image: TopicImage | undefined, index: number): number => {
     if (image?.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return isInternal(image) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.NONE
   }
-  const problems = answerAll(topics, (name, index) => problemOf(metadata.byName(name), index))
+  const problems = resultsForAll(topics, (name, index) => problemOf(metadata.byName(name), index))
   if (problems.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode !== ErrorCode.NONE))) {
     for (const { partitions } of problems) {
       for (const row of partitions) row.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
@@ -240,18 +240,18 @@ function participantsOf (
 
 function joinedTopics (
   exchange: Exchange,
-  topics: AskedTopics,
+  topics: RequestedTopics,
   reply: Reply,
   { metadata }: RequestContext
-): AnsweredTopics {
-  if (reply.kind === 'undeliverable') return answerAll(topics, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
+): TopicResults {
+  if (reply.kind === 'undeliverable') return resultsForAll(topics, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const { errorCode, missing } = reply as TransactionJoined
   closeIfLate(exchange, errorCode)
   const absent = new Set(missing.flatMap(([id, partitions]) => partitions.map(partition => `${id}/${partition}`)))
   const absentCode = exchange.version < newErrors.addPartitionsToTxn.abortable
     ? ErrorCode.INVALID_TXN_STATE
     : ErrorCode.TRANSACTION_ABORTABLE
-  return answerAll(
+  return resultsForAll(
     topics,
     (name, index) =>
       errorCode === ErrorCode.NONE && absent.has(`${metadata.byName(name)?.id}/${index}`)
@@ -271,13 +271,13 @@ export function handleAddOffsetsToTxn (
   const join = (): void => {
     const offsets = context.metadata.byName(groupsTopic.name)
     if (offsets === undefined || !isInternal(offsets) || isClosed(offsets)) {
-      return exchange.answer(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+      return exchange.respond(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
     const topics: Participants = [[offsets.id, [groupPartition(request.groupId, offsets.partitions.length)]]]
     askCoordinator(
       exchange,
       context,
-      { kind: 'join-transaction', ...asker(exchange, request), topics, adds: true, waitMs },
+      { kind: 'join-transaction', ...requester(exchange, request), topics, adds: true, waitMs },
       respond,
       ({ errorCode }: TransactionJoined) => respond(errorCode)
     )
@@ -305,7 +305,7 @@ export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endT
     context,
     {
       kind: 'end-transaction',
-      ...asker(exchange, request),
+      ...requester(exchange, request),
       isCommit: request.committed,
       raisesEpoch: exchange.version >= 5
     },
@@ -324,12 +324,12 @@ export function handleDescribeTransactions (
   type Response = ResponseOf<typeof describeTransactions>
   const { metadata, transactions } = context.gateway
   const ids = [...new Set(request.transactionalIds)]
-  const asked = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) =>
+  const requested = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) =>
     target !== noActor
   )
-  const questions = asked.map(([target, transactionalIds]) => ({
+  const requests = requested.map(([target, transactionalIds]) => ({
     target,
-    question: { kind: 'describe-transactions', transactionalIds } as const
+    body: { kind: 'describe-transactions', transactionalIds } as const
   }))
   const rowOf = (
     { errorCode, transactionalId, state, timeoutMs, startedAt, producerId, epoch, topics }: DescribedTransaction
@@ -344,18 +344,18 @@ export function handleDescribeTransactions (
     // One that was deleted has no name any more.
     topics: topics.map(([id, partitions]) => ({ name: metadata.byId(id)?.name ?? id, partitions: [...partitions] }))
   })
-  askSeveral(exchange, context, questions, deadlineMs, (replies): Response => {
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
     const rows = new Map<string, Response['transactions'][number]>()
     for (const reply of replies) {
       if (reply.kind !== 'undeliverable') {
         for (const one of (reply as TransactionsDescribed).transactions) rows.set(one.transactionalId, rowOf(one))
       }
     }
-    const unanswered = new Set(asked.flatMap(([, ids]) => ids))
+    const missing = new Set(requested.flatMap(([, ids]) => ids))
     const errorOf = (id: string): number =>
       id === ''
         ? ErrorCode.INVALID_REQUEST
-        : unanswered.has(id)
+        : missing.has(id)
         ? ErrorCode.COORDINATOR_NOT_AVAILABLE
         : ErrorCode.NOT_COORDINATOR
     return {
@@ -383,11 +383,11 @@ export function handleListTransactions (
   const isEmpty = known.length === 0 && unknownStates.length > 0
   // Nor on the address of a thread: see handleListGroups.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
-  const questions = targets.map(target => ({
+  const requests = targets.map(target => ({
     target,
-    question: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
+    body: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
   }))
-  askSeveral(exchange, context, questions, deadlineMs, (replies): Response => ({
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => ({
     errorCode: replies.some(({ kind }) => kind === 'undeliverable')
       ? ErrorCode.COORDINATOR_NOT_AVAILABLE
       : ErrorCode.NONE,

@@ -34,7 +34,7 @@ export function handleTxnOffsetCommit (
     offsets.respond(part => errorFor(version, codeOf(part)))
   const problem = problemOf(request, context)
   if (problem !== ErrorCode.NONE) {
-    exchange.answer(respond(() => problem))
+    exchange.respond(respond(() => problem))
     return true
   }
   askGroup(

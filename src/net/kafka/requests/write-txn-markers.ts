@@ -21,10 +21,10 @@ export function handleWriteTxnMarkers (
   { markers }: RequestOf<typeof writeTxnMarkers>,
   context: RequestContext
 ): boolean {
-  const questions: Addressed[] = []
+  const requests: Addressed[] = []
   /** Of each question: where its answer goes. */
-  const asked: Array<{ errorCode: number }> = []
-  const answered = markers.map(
+  const requested: Array<{ errorCode: number }> = []
+  const results = markers.map(
     ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
       const rowOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
         const image = context.metadata.byName(name)
@@ -35,10 +35,10 @@ export function handleWriteTxnMarkers (
         else if (partition === undefined) row.errorCode = noPartition(image, false)
         else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
         else {
-          asked.push(row)
-          questions.push({
+          requested.push(row)
+          requests.push({
             target: partition.actor,
-            question: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm }
+            body: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm }
           })
         }
         return row
@@ -52,13 +52,13 @@ export function handleWriteTxnMarkers (
       }
     }
   )
-  askSeveral(exchange, context, questions, deadlineMs, (replies): ResponseOf<typeof writeTxnMarkers> => {
+  askSeveral(exchange, context, requests, deadlineMs, (replies): ResponseOf<typeof writeTxnMarkers> => {
     for (const [i, reply] of replies.entries()) {
-      asked[i]!.errorCode = reply.kind === 'undeliverable'
+      requested[i]!.errorCode = reply.kind === 'undeliverable'
         ? undeliverableCode(reply as Undeliverable)
         : (reply as TransactionAborted).errorCode
     }
-    return { markers: answered }
+    return { markers: results }
   })
   return true
 }

@@ -17,7 +17,7 @@ import {
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
 import { dedupLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
-import { seededChance } from '../../../../src/base/prng.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 
 // A busy machine is no failure.
@@ -39,7 +39,7 @@ function context (state: MetadataState, change: Partial<TopicContext> = {}): Top
     state,
     live: () => candidatesOf(state),
     spare: () => [],
-    chance: seededChance(1),
+    random: seededRandom(1),
     defaultPartitions: 2,
     defaultReplicas: 3,
     partitionsMax: 100,
@@ -170,12 +170,12 @@ t.test('messages can be delayed where every broker knows pending messages, and n
       changes: [{ name: 'ringmq.delay', operation: 'set', value }]
     }], state).results[0]
   state.apply({ kind: 'feature-finalized', level: 2 })
-  const refused = {
+  const rejected = {
     errorCode: ErrorCode.INVALID_CONFIG,
     errorMessage: /need feature level 3, and the cluster is at level 2; .* run: ringmq cluster upgrade$/
   }
-  t.match(make(), refused)
-  t.match(alter('true'), refused)
+  t.match(make(), rejected)
+  t.match(alter('true'), rejected)
   t.match(alter('false'), { errorCode: 0 })
   state.apply({ kind: 'feature-finalized', level: 3 })
   t.match(make(), { errorCode: 0 })
@@ -247,7 +247,7 @@ t.test('values that an earlier version took stay, whatever else changes', async 
 t.test('registrations', async t => {
   const state = cluster(3)
   let alive = true
-  const context = { state, isHeard: () => alive }
+  const context = { state, isReachable: () => alive }
   t.match(decideJoin(registration(4), context), {
     errorCode: 0,
     nodeId: 4,
@@ -300,7 +300,7 @@ t.test('registrations', async t => {
 
 t.test('a founder has its place before it registers, by its folder', async t => {
   const state = new MetadataState(founders(3))
-  const context = { state, isHeard: () => false }
+  const context = { state, isReachable: () => false }
   t.match(
     decideRegistration({ kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2) }, context),
     { errorCode: 0, record: { nodeId: 2, member: 2 } }

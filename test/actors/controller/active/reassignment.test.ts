@@ -3,7 +3,7 @@ import t from 'tap'
 import { MetadataState, targetOf, type Assignment } from '../../../../src/actors/controller/metadata/state.ts'
 import { arrive, hasArrived, moveBack, moveTo } from '../../../../src/actors/controller/active/reassignment.ts'
 import type { MemberId, PartitionIndex } from '../../../../src/base/domain/ids.ts'
-import { seededChance } from '../../../../src/base/prng.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, members, topicId } from '../records.ts'
 
 // A busy machine is no failure.
@@ -81,16 +81,16 @@ t.test('a move that is taken back', async t => {
 
 t.test('whatever is asked for in whatever order: nobody vanishes before the end, and going back leads to the beginning', async t => {
   for (let seed = 1; seed <= 200; seed++) {
-    const chance = seededChance(seed)
+    const random = seededRandom(seed)
     const some = (): number[] =>
-      [1, 2, 3, 4, 5, 6].toSorted(() => chance.next() - 0.5).slice(0, 1 + Math.floor(chance.next() * 4))
+      [1, 2, 3, 4, 5, 6].toSorted(() => random.next() - 0.5).slice(0, 1 + Math.floor(random.next() * 4))
     const p = partition(...some())
     let settled = p.now.replicas
     let everybody = new Set(settled)
     for (let step = 0; step < 30; step++) {
       const target = some()
-      if (chance.next() < 0.6) p.moveTo(...target)
-      else if (chance.next() < 0.5) p.moveBack()
+      if (random.next() < 0.6) p.moveTo(...target)
+      else if (random.next() < 0.5) p.moveBack()
       else if (p.moves) {
         p.arrive()
         everybody = new Set(p.now.replicas)
@@ -111,18 +111,18 @@ t.test('whatever is asked for in whatever order: nobody vanishes before the end,
 
 t.test('a move has ended when the leader that knows of it says so, and not before', async t => {
   const p = partition(1, 2, 3)
-  const word = (voters: number[], generation: number, joint = false) => ({
+  const report = (voters: number[], generation: number, joint = false) => ({
     voters: voters as MemberId[],
     generation,
     joint
   })
-  t.notOk(hasArrived(p.now, word([1, 2, 3], 0)), 'nothing moves')
+  t.notOk(hasArrived(p.now, report([1, 2, 3], 0)), 'nothing moves')
   p.moveTo(4, 2, 3)
-  t.notOk(hasArrived(p.now, word([1, 2, 3], 1)))
-  t.notOk(hasArrived(p.now, word([4, 2, 3], 1, true)), 'the old voters still count')
-  t.ok(hasArrived(p.now, word([2, 3, 4], 1)), 'in any order')
+  t.notOk(hasArrived(p.now, report([1, 2, 3], 1)))
+  t.notOk(hasArrived(p.now, report([4, 2, 3], 1, true)), 'the old voters still count')
+  t.ok(hasArrived(p.now, report([2, 3, 4], 1)), 'in any order')
   p.moveBack()
-  t.notOk(hasArrived(p.now, word([1, 2, 3], 0)), 'a word from before the move, that came late')
-  t.notOk(hasArrived(p.now, word([1, 2, 3], 1)), 'the leader was on its way when it said so')
-  t.ok(hasArrived(p.now, word([1, 2, 3], 2)))
+  t.notOk(hasArrived(p.now, report([1, 2, 3], 0)), 'a word from before the move, that came late')
+  t.notOk(hasArrived(p.now, report([1, 2, 3], 1)), 'the leader was on its way when it said so')
+  t.ok(hasArrived(p.now, report([1, 2, 3], 2)))
 })

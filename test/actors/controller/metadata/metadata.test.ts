@@ -5,7 +5,7 @@ import type { MetadataRecord } from '../../../../src/actors/controller/metadata/
 import type { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { Offset, TopicId } from '../../../../src/base/domain/ids.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
-import { seededChance } from '../../../../src/base/prng.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { LogEntries } from '../../../../src/replica/log-entries.ts'
 import { batchOf, created, digest, founders, randomRecord, registered, topicId } from '../records.ts'
 
@@ -19,7 +19,7 @@ function history (
   seed: number,
   length: number
 ): { readonly entries: Entries, readonly state: MetadataState, readonly batches: readonly Uint8Array[] } {
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const entries = empty()
   const { state } = entries.machine
   const batches: Uint8Array[] = []
@@ -31,7 +31,7 @@ function history (
   }
   for (let id = 1; id <= 5; id++) put(registered(id))
   while (batches.length < length) {
-    const record = randomRecord(state, chance, 5)
+    const record = randomRecord(state, random, 5)
     if (record !== undefined) put(record)
   }
   return { entries, state, batches }
@@ -106,7 +106,7 @@ t.test("another broker's snapshot: what was known here is told once, and what wa
   entries.truncate(50 as Offset)
   t.same(replaced, [[topicId(1)]])
   t.ok(same(entries.machine.state, leader.state))
-  t.equal(entries.pendingCount, 0)
+  t.equal(entries.uncommittedCount, 0)
 })
 
 t.test('an older snapshot does not take back what was replayed', async t => {

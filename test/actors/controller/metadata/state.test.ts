@@ -4,7 +4,7 @@ import type { MetadataRecord } from '../../../../src/actors/controller/metadata/
 import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts'
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
-import { seededChance } from '../../../../src/base/prng.ts'
+import { seededRandom } from '../../../../src/base/prng.ts'
 import { buildBatch } from '../../../../src/record/records.ts'
 import { LogEntries } from '../../../../src/replica/log-entries.ts'
 import {
@@ -29,17 +29,17 @@ const brokers = 5
 function readBack (batch: Uint8Array): MetadataRecord[] {
   const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders(3)))
   entries.apply(batch)
-  return [...entries.pending()]
+  return [...entries.uncommitted()]
 }
 
 function history (seed: number, length: number): { records: MetadataRecord[], state: MetadataState } {
-  const chance = seededChance(seed)
+  const random = seededRandom(seed)
   const state = new MetadataState(founders(3))
   const records: MetadataRecord[] = []
   for (let id = 1; id <= brokers; id++) records.push(registered(id))
   for (const record of records) state.apply(record)
   while (records.length < length) {
-    const record = randomRecord(state, chance, brokers)
+    const record = randomRecord(state, random, brokers)
     if (record === undefined) continue
     records.push(record)
     state.apply(record)

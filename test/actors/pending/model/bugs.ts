@@ -2,7 +2,7 @@
 import type { Change } from '../../../variants.ts'
 import type { Budget } from './model.ts'
 
-export interface Bug {
+export interface Mutant {
   readonly changes: readonly Change[]
   /** Of scenarios.ts. */
   readonly scenario: string
@@ -14,7 +14,7 @@ export interface Bug {
 
 const change = (file: string, find: string, replace: string): readonly Change[] => [{ file, find, replace }]
 
-export const bugs: Readonly<Record<string, Bug>> = {
+export const mutants: Readonly<Record<string, Mutant>> = {
   'a row is busy from the append on, not from the pick': {
     changes: [
       ...change('deliveries.ts', 'this.#busy.add(row)\n', '\n'),
@@ -117,14 +117,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a message that is carried is known already': {
     changes: change(
       'store.ts',
-      'if (type === ControlType.put || type === ControlType.carried) {',
-      'if (type === ControlType.put || (type === ControlType.carried && rows.find(cursor.id) !== -1)) {'
+      'if (type === ControlType.put || type === ControlType.relocated) {',
+      'if (type === ControlType.put || (type === ControlType.relocated && rows.find(cursor.id) !== -1)) {'
     ),
     scenario: 'deleted records',
     found: /has other rows than its log says/
   },
   'an own id is given out before the log of earlier leaders is known': {
-    changes: change('intake.ts', 'if (!isReady) return refused(ErrorCode.LEADER_NOT_AVAILABLE)', ''),
+    changes: change('intake.ts', 'if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)', ''),
     scenario: 'an own id',
     found: /has the own id of another message/
   },

@@ -9,7 +9,7 @@ const smallBounds: readonly Change[] = [
   { file: 'rows.ts', find: 'const sizeMin = 64', replace: 'const sizeMin = 1' },
   // The disks of the model never fill.
   { file: 'room.ts', find: 'const validMs = 2000', replace: 'const validMs = Infinity' },
-  { file: 'carry.ts', find: 'const usualEntryBytes = 56', replace: 'const usualEntryBytes = 0' },
+  { file: 'carry.ts', find: 'const typicalEntryBytes = 56', replace: 'const typicalEntryBytes = 0' },
   { file: 'log-fold.ts', find: 'unsavedBytesMax: 1 << 20', replace: 'unsavedBytesMax: 0' }
 ]
 

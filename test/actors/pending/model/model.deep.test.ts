@@ -1,6 +1,6 @@
 /** Every way that a few pending messages can go: see model.ts. `npm run pending:model` goes further. */
 import t from 'tap'
-import { bugs } from './bugs.ts'
+import { mutants } from './bugs.ts'
 import { loadPending } from './machine.ts'
 import { explore, type Outcome } from './model.ts'
 import { scenarios } from './scenarios.ts'
@@ -25,7 +25,7 @@ t.test('nothing goes wrong', async t => {
 })
 
 t.test('planted bugs are found', async t => {
-  for (const [name, { changes, scenario: from, budget, found }] of Object.entries(bugs)) {
+  for (const [name, { changes, scenario: from, budget, found }] of Object.entries(mutants)) {
     const scenario = scenarios[from]!
     const Pending = await loadPending([...scenario.changes ?? [], ...changes])
     const outcome = explore({

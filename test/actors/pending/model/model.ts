@@ -531,8 +531,8 @@ const idsOf = (told: readonly string[]): number[] =>
   told.filter(one => one.startsWith('stored')).map(one => Number(one.split(' ')[1]))
 
 function openOf ({ messages }: Truth): string {
-  return [...messages].filter(([, message]) => isOpen(message)).map(([id, { dues, text, fate, attempts }]) =>
-    describe(id, dues.at(-1)!, text, fate, attempts)
+  return [...messages].filter(([, message]) => isOpen(message)).map(([id, { dueTimes, text, fate, attempts }]) =>
+    describe(id, dueTimes.at(-1)!, text, fate, attempts)
   ).sort().join('; ')
 }
 
@@ -543,7 +543,7 @@ function lieOf (told: string, { messages }: Truth): string | undefined {
   const message = messages.get(Number(id))
   const isTrue = message !== undefined && (
     (what === 'stored' && message.text === detail) || (what === 'unknown' && message.producerId !== -1) ||
-    (what === 'due' && message.dues.includes(Number(detail))) ||
+    (what === 'due' && message.dueTimes.includes(Number(detail))) ||
     (what === message.fate.replace(' ', '-') && (detail === '' || message.deliveredOffset === Number(detail)))
   )
   return isTrue ? undefined : `a client was told: ${told}`

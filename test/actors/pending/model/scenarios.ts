@@ -61,7 +61,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     changes: [
       {
         file: 'log-fold.ts',
-        find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)',
+        find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },
       { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }
@@ -109,7 +109,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     changes: [
       {
         file: 'log-fold.ts',
-        find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)',
+        find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },
       { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }

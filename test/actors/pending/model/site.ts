@@ -8,7 +8,7 @@ import type { ActorId, Offset, Term } from '../../../../src/base/domain/ids.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
 import { PartitionState } from '../../../../src/actors/partition/partition-state.ts'
-import type { HalfPoll, PendingAnswered, PendingAsk } from '../../../../src/actors/partition/messages.ts'
+import type { HalfPoll, PendingReply, PendingCommand } from '../../../../src/actors/partition/messages.ts'
 import type {
   PendingEvent,
   PendingMessages,
@@ -44,8 +44,8 @@ interface WaitingPut {
   readonly baseOffset: number
   readonly end: number
 }
-interface Question {
-  readonly action: PendingAsk['action'] | 'poll'
+interface TestRequest {
+  readonly action: PendingCommand['action'] | 'poll'
   readonly offset: number
   readonly hasEnded: boolean
 }
@@ -71,7 +71,7 @@ export class Site implements PendingReplica {
   /** What the timing wheel knows: rows, and when they are due. */
   wheel: Array<readonly [row: number, dueMs: number]> = []
   puts: WaitingPut[] = []
-  questions = new Map<number, Question>()
+  queries = new Map<number, TestRequest>()
   #correlation = 0
   /** What clients were told, since the model took it last. */
   told: string[] = []
@@ -231,7 +231,7 @@ export class Site implements PendingReplica {
     this.bag = []
     this.wheel = []
     this.puts = []
-    this.questions.clear()
+    this.queries.clear()
     const snapshot = this.state.snapshot()
     this.state = new PartitionState()
     this.state.restore(snapshot)
@@ -242,10 +242,10 @@ export class Site implements PendingReplica {
 
   // ---- what clients do
 
-  /** Puts a message that comes later; a mixed batch has one for now before it. @param ownId  '': none */
-  put (text: string, isMixed: boolean, ownId = '', isPart = false): void {
+  /** Puts a message that comes later; a mixed batch has one for now before it. @param idempotencyKey  '': none */
+  put (text: string, isMixed: boolean, idempotencyKey = '', isPart = false): void {
     const headers = [{ key: 'ringmq-delay-ms', value: String(delayMs) }]
-    if (ownId !== '') headers.push({ key: 'ringmq-delay-id', value: ownId })
+    if (idempotencyKey !== '') headers.push({ key: 'ringmq-delay-id', value: idempotencyKey })
     const later = { value: isMixed ? `${text} later` : text, headers }
     const records = buildBatch({
       records: isMixed ? [{ value: `${text} now` }, later] : [later],
@@ -278,18 +278,18 @@ export class Site implements PendingReplica {
   /** A producer wants to know what it is to decide. */
   poll (): void {
     const correlation = ++this.#correlation
-    this.questions.set(correlation, { action: 'poll', offset: -1, hasEnded: false })
+    this.queries.set(correlation, { action: 'poll', offset: -1, hasEnded: false })
     const request: HalfPoll = { kind: 'half-poll', replyTo: clientId, correlation, group: groupName, limit: 1 }
     this.pending.receive(request, this.#out, this.nowMs)
     this.#endTurns()
   }
 
   /** @param hasEnded  what is asked about, before it was asked */
-  ask (action: PendingAsk['action'], offset: number, hasEnded: boolean): void {
+  ask (action: PendingCommand['action'], offset: number, hasEnded: boolean): void {
     const correlation = ++this.#correlation
-    this.questions.set(correlation, { action, offset, hasEnded })
-    const request: PendingAsk = {
-      kind: 'pending-ask',
+    this.queries.set(correlation, { action, offset, hasEnded })
+    const request: PendingCommand = {
+      kind: 'pending-command',
       replyTo: clientId,
       correlation,
       action,
@@ -390,9 +390,9 @@ export class Site implements PendingReplica {
     this.bag.push({ kind: 'wheel-due', items: [...items, ...items], nowMs: this.nowMs, isPartial: false })
   }
 
-  #answered ({ correlation, errorCode, messages }: PendingAnswered): void {
-    const { action, offset, hasEnded } = this.questions.get(correlation)!
-    if (!this.questions.delete(correlation)) throw new Error('answered twice')
+  #onReply ({ correlation, errorCode, messages }: PendingReply): void {
+    const { action, offset, hasEnded } = this.queries.get(correlation)!
+    if (!this.queries.delete(correlation)) throw new Error('answered twice')
     const message = messages[0]
     if (action === 'poll') return
     if (errorCode !== ErrorCode.NONE || message === undefined || message.errorCode !== ErrorCode.NONE) return
@@ -409,11 +409,11 @@ export class Site implements PendingReplica {
     return {
       self: 1 as ActorId,
       tell: (to: ActorId, message: Message) => {
-        if (to === clientId) this.#answered(message as PendingAnswered)
+        if (to === clientId) this.#onReply(message as PendingReply)
         else if (message.kind === 'wheel-forget') this.wheel = []
         else if (message.kind === 'wheel-add') {
-          const { items, dues } = message as WheelAdd
-          for (const [i, row] of items.entries()) this.wheel.push([row, dues[i]!])
+          const { items, dueTimes } = message as WheelAdd
+          for (const [i, row] of items.entries()) this.wheel.push([row, dueTimes[i]!])
         }
       },
       // The timing wheel is watched, and does not crash here.

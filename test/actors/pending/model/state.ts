@@ -56,7 +56,7 @@ export function stateOf (site: Site): string {
     bag,
     wheel,
     puts,
-    questions,
+    queries,
     soundFrom
   } = site
   const parts = [
@@ -66,7 +66,7 @@ export function stateOf (site: Site): string {
     ...log.batches.map(textOf),
     JSON.stringify([log.segments, log.logStartOffset, state.bodiesFrom, site.startSoundFrom]),
     log.rows === undefined ? '' : textOf(log.rows.bytes),
-    JSON.stringify([wheel, puts, [...questions.values()]])
+    JSON.stringify([wheel, puts, [...queries.values()]])
   ]
   write({ pending, bag }, parts, new Map())
   return parts.join('\n')

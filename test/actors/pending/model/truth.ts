@@ -26,11 +26,11 @@ export type Fate = 'open' | 'aborted' | 'waiting' | 'prepared' | 'in doubt' | 'd
 
 export interface Message {
   readonly text: string
-  readonly ownId: string
+  readonly idempotencyKey: string
   /** In whose transaction it was put; -1: in none. */
   readonly producerId: number
   /** All times that it was to come at; the last one counts. */
-  readonly dues: readonly number[]
+  readonly dueTimes: readonly number[]
   readonly fate: Fate
   /** How often its producers were asked about it. */
   readonly attempts: number
@@ -118,7 +118,7 @@ export function after (truth: Truth, batch: Uint8Array): Truth | string {
       }
       const message = messages.get(id)!
       if (message.text !== said) return `${said} is delivered in place of ${message.text}`
-      if (message.fate === 'waiting' && baseTimestampOf(batch, 0) < message.dues.at(-1)!) {
+      if (message.fate === 'waiting' && baseTimestampOf(batch, 0) < message.dueTimes.at(-1)!) {
         return `${said} is delivered early`
       }
       messages.set(id, { ...message, fate: 'delivered', deliveredOffset: baseOffsetOf(batch, 0) + offsetDelta })
@@ -146,18 +146,21 @@ function take (
   const type = hiddenTypeOf(batch, 0)
   cursor.open(type, batch, hiddenValueAt(batch, 0), baseOffset)
   while (cursor.next()) {
-    const { id, due, state, attempts, outcome, which, ownId } = cursor
+    const { id, due, state, attempts, outcome, which, idempotencyKey } = cursor
     if (type === ControlType.put) {
       const text = bodyText(batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes))
-      if (ownId !== '' && [...messages.values()].some(other => isOpen(other) && other.ownId === ownId)) {
+      if (
+        idempotencyKey !== '' &&
+        [...messages.values()].some(other => isOpen(other) && other.idempotencyKey === idempotencyKey)
+      ) {
         return `${text} has the own id of another message`
       }
       const isPart = (cursor.flags & transactionFlag) !== 0
       messages.set(id, {
         text,
-        ownId,
+        idempotencyKey,
         producerId: isPart ? producerId : -1,
-        dues: [due],
+        dueTimes: [due],
         fate: isPart ? 'open' : fateOf[state]!,
         attempts,
         deliveredOffset: -1
@@ -170,19 +173,19 @@ function take (
       return `${message.text} is ${message.fate}, and there is another entry about it`
     }
     const isHalf = message.fate !== 'waiting'
-    if (type === ControlType.carried) {
+    if (type === ControlType.relocated) {
       const text = bodyText(batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes))
-      if (text !== message.text || due !== message.dues.at(-1) || fateOf[state] !== message.fate) {
+      if (text !== message.text || due !== message.dueTimes.at(-1) || fateOf[state] !== message.fate) {
         return `${message.text} is another message when it is carried`
       }
     } else if (type === ControlType.deliver) delivered.push(id)
     else if (type === ControlType.end && outcome === (isHalf ? PendingStatus.rolledBack : PendingStatus.cancelled)) {
       messages.set(id, { ...message, fate: isHalf ? 'rolled back' : 'cancelled' })
     } else if (type === ControlType.change && which === Changed.due && !isHalf) {
-      messages.set(id, { ...message, dues: [...message.dues, due] })
+      messages.set(id, { ...message, dueTimes: [...message.dueTimes, due] })
     } else if (
       type === ControlType.change && which === (Changed.due | Changed.attempts) && message.fate === 'prepared'
-    ) messages.set(id, { ...message, dues: [due], attempts })
+    ) messages.set(id, { ...message, dueTimes: [due], attempts })
     else if (type === ControlType.change && which === Changed.state && message.fate === 'prepared') {
       messages.set(id, { ...message, fate: fateOf[state]! })
     } else return `an entry of type ${type} that nobody asked for`

@@ -32,23 +32,23 @@ const {
 } = ErrorCode
 
 /** A client of a broker whose controller answers everything so; what it was asked, without the addresses. */
-async function open (t: Test, answer: object): Promise<{ client: RawClient, asked: unknown[] }> {
-  const asked: unknown[] = []
+async function open (t: Test, result: object): Promise<{ client: RawClient, requested: unknown[] }> {
+  const requested: unknown[] = []
   const kit = await NetworkKit.open(t, {
     network: { wallMs: () => 1_000_000 },
     controller: ({ replyTo, correlation, ...request }: AnyMessage, out) => {
-      asked.push(request)
-      out.tell(replyTo, { correlation, ...answer } as unknown as Message)
+      requested.push(request)
+      out.tell(replyTo, { correlation, ...result } as unknown as Message)
     }
   })
-  return { client: await kit.connect(t), asked }
+  return { client: await kit.connect(t), requested }
 }
 
 const silent = (reason: string): object => ({ kind: 'undeliverable', reason })
 const fine = { errorCode: NONE, errorMessage: null }
 
 t.test("CreateTopics with replicas of the client's choice", async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'topics-created',
     results: [{
       name: 'good',
@@ -77,7 +77,7 @@ t.test("CreateTopics with replicas of the client's choice", async t => {
       topic('uneven', [one(0, 1), one(1, 1, 2)])
     ]
   })
-  t.strictSame(asked, [{
+  t.strictSame(requested, [{
     kind: 'create-topics',
     topics: [{ name: 'good', partitions: 2, replicas: 2, config: {}, assignments: [[1, 2], [2, 3]] }],
     validateOnly: false,
@@ -101,11 +101,11 @@ t.test("CreateTopics with replicas of the client's choice", async t => {
   })
   const none = await client.call(createTopics, 5, { topics: [topic('counted', [one(0, 1)], 2)] })
   t.match(none.topics, [{ name: 'counted', errorCode: INVALID_REQUEST }], 'the controller is not asked for nothing')
-  t.equal(asked.length, 1)
+  t.equal(requested.length, 1)
 })
 
 t.test('CreatePartitions', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'partitions-created',
     results: [{ name: 'a', ...fine }, { name: 'b', errorCode: ErrorCode.INVALID_PARTITIONS, errorMessage: 'no' }]
   })
@@ -119,7 +119,7 @@ t.test('CreatePartitions', async t => {
     timeoutMs: 1000,
     validateOnly: true
   })
-  t.strictSame(asked, [{
+  t.strictSame(requested, [{
     kind: 'create-partitions',
     topics: [{ name: 'a', count: 5, assignments: [[1, 2]] }, { name: 'b', count: 1, assignments: null }],
     validateOnly: true,
@@ -133,7 +133,7 @@ t.test('CreatePartitions', async t => {
 })
 
 t.test('DeleteTopics takes either a name or an id', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'topics-deleted',
     results: [{ name: 'a', id: 'a'.repeat(32), ...fine }]
   })
@@ -146,7 +146,7 @@ t.test('DeleteTopics takes either a name or an id', async t => {
     ],
     timeoutMs: 1000
   })
-  t.strictSame(asked.splice(0), [{
+  t.strictSame(requested.splice(0), [{
     kind: 'delete-topics',
     topics: [{ name: 'a', id: null }, { name: null, id: 'c'.repeat(32) }]
   }])
@@ -158,11 +158,11 @@ t.test('DeleteTopics takes either a name or an id', async t => {
   t.match(await client.call(deleteTopics, 6, { topics: [{ name: null }], timeoutMs: 1000 }), {
     topics: [{ errorCode: INVALID_REQUEST }]
   })
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
 })
 
 t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'configs-altered',
     results: [{ name: 'a', ...fine }, { name: 'b', errorCode: ErrorCode.INVALID_CONFIG, errorMessage: 'no' }]
   })
@@ -179,7 +179,7 @@ t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
     ],
     validateOnly: true
   })
-  t.strictSame(asked.splice(0), [{
+  t.strictSame(requested.splice(0), [{
     kind: 'alter-configs',
     topics: [
       { topic: 'a', replace: true, changes: [{ name: 'k', operation: 'set', value: 'v' }] },
@@ -217,7 +217,7 @@ t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
     ],
     validateOnly: false
   })
-  t.strictSame(asked.splice(0), [{
+  t.strictSame(requested.splice(0), [{
     kind: 'alter-configs',
     topics: [
       {
@@ -270,11 +270,11 @@ t.test('AlterConfigs and IncrementalAlterConfigs', async t => {
     ],
     'there is nothing to set on others, and nothing to take back'
   )
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
 })
 
 t.test('AlterPartitionReassignments', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'reassignments-altered',
     ...fine,
     results: [
@@ -289,8 +289,8 @@ t.test('AlterPartitionReassignments', async t => {
       { name: 'b', partitions: [{ index: 0, replicas: null }] }
     ]
   }
-  const answer = await client.call(alterPartitionReassignments, 1, { ...request, allowReplicationFactorChange: false })
-  t.strictSame(asked, [{
+  const result = await client.call(alterPartitionReassignments, 1, { ...request, allowReplicationFactorChange: false })
+  t.strictSame(requested, [{
     kind: 'alter-reassignments',
     partitions: [
       { topic: 'a', partition: 1, replicas: [3, 1] },
@@ -299,17 +299,17 @@ t.test('AlterPartitionReassignments', async t => {
     ],
     allowReplicationFactorChange: false
   }])
-  t.match(answer, { errorCode: NONE, allowReplicationFactorChange: false })
-  t.strictSame(answer.topics, [
+  t.match(result, { errorCode: NONE, allowReplicationFactorChange: false })
+  t.strictSame(result.topics, [
     { name: 'a', partitions: [{ index: 1, ...fine }, { index: 0, ...fine }] },
     { name: 'b', partitions: [{ index: 0, errorCode: 85, errorMessage: 'no' }] }
   ])
   await client.call(alterPartitionReassignments, 0, request)
-  t.match(asked[1], { allowReplicationFactorChange: true }, 'version 0 cannot forbid it')
+  t.match(requested[1], { allowReplicationFactorChange: true }, 'version 0 cannot forbid it')
 })
 
 t.test('ListPartitionReassignments', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'reassignments-listed',
     ...fine,
     partitions: [{ topic: 'a', partition: 1, replicas: [3, 1], adding: [3], removing: [1] }]
@@ -320,40 +320,40 @@ t.test('ListPartitionReassignments', async t => {
     partitions: [{ index: 1, replicas: [3, 1], addingReplicas: [3], removingReplicas: [1] }]
   }])
   await client.call(listPartitionReassignments, 0, { topics: [{ name: 'a', partitionIndexes: [1, 2] }] })
-  t.strictSame(asked, [
+  t.strictSame(requested, [
     { kind: 'list-reassignments', partitions: null },
     { kind: 'list-reassignments', partitions: [{ topic: 'a', partition: 1 }, { topic: 'a', partition: 2 }] }
   ])
 })
 
 t.test('ElectLeaders', async t => {
-  const { client, asked } = await open(t, {
+  const { client, requested } = await open(t, {
     kind: 'elections-held',
     ...fine,
     results: [{ topic: 'a', partition: 1, errorCode: ErrorCode.ELECTION_NOT_NEEDED, errorMessage: 'no' }]
   })
-  const answer = await client.call(electLeaders, 2, {
+  const result = await client.call(electLeaders, 2, {
     electionType: 0,
     topics: [{ name: 'a', partitions: [1] }],
     timeoutMs: 500
   })
-  t.match(answer, {
+  t.match(result, {
     errorCode: NONE,
     topics: [{ name: 'a', partitions: [{ index: 1, errorCode: ErrorCode.ELECTION_NOT_NEEDED, errorMessage: 'no' }] }]
   })
   await client.call(electLeaders, 2, { electionType: 1, topics: null, timeoutMs: 500 })
-  t.strictSame(asked, [
+  t.strictSame(requested, [
     { kind: 'elect-leaders', preferred: true, partitions: [{ topic: 'a', partition: 1 }], timeoutMs: 500 },
     { kind: 'elect-leaders', preferred: false, partitions: null, timeoutMs: 500 }
   ])
   t.match(await client.call(electLeaders, 1, { electionType: 2, topics: null }), { errorCode: INVALID_REQUEST })
-  const { client: refused } = await open(t, {
+  const { client: rejected } = await open(t, {
     kind: 'elections-held',
     errorCode: NOT_CONTROLLER,
     errorMessage: 'none',
     results: []
   })
-  t.match(await refused.call(electLeaders, 0, { topics: [{ name: 'a', partitions: [1] }] }), {
+  t.match(await rejected.call(electLeaders, 0, { topics: [{ name: 'a', partitions: [1] }] }), {
     topics: [{ partitions: [{ index: 1, errorCode: NOT_CONTROLLER }] }]
   }, 'version 0 says it of each partition')
 })
@@ -391,15 +391,15 @@ const quorum = {
 }
 
 t.test('DescribeQuorum', async t => {
-  const { client, asked } = await open(t, quorum)
+  const { client, requested } = await open(t, quorum)
   const topics = [
     { name: '__cluster_metadata', partitions: [{ index: 0 }, { index: 1 }] },
     { name: 'other', partitions: [{ index: 0 }] }
   ]
-  const answer = await client.call(describeQuorum, 2, { topics })
-  t.strictSame(asked, [{ kind: 'describe-quorum' }])
-  t.equal(answer.errorCode, NONE)
-  t.strictSame(answer.topics[0]!.partitions[0], {
+  const result = await client.call(describeQuorum, 2, { topics })
+  t.strictSame(requested, [{ kind: 'describe-quorum' }])
+  t.equal(result.errorCode, NONE)
+  t.strictSame(result.topics[0]!.partitions[0], {
     index: 0,
     ...fine,
     leaderId: 1,
@@ -420,13 +420,13 @@ t.test('DescribeQuorum', async t => {
       lastCaughtUpTimestamp: -1
     }]
   })
-  t.equal(answer.topics[0]!.partitions[1]!.errorCode, UNKNOWN_TOPIC_OR_PARTITION)
-  t.equal(answer.topics[1]!.partitions[0]!.errorCode, UNKNOWN_TOPIC_OR_PARTITION)
-  t.strictSame(answer.nodes, [{ nodeId: 1, listeners: [{ name: 'CONTROLLER', host: 'raft-1', port: 8001 }] }])
+  t.equal(result.topics[0]!.partitions[1]!.errorCode, UNKNOWN_TOPIC_OR_PARTITION)
+  t.equal(result.topics[1]!.partitions[0]!.errorCode, UNKNOWN_TOPIC_OR_PARTITION)
+  t.strictSame(result.nodes, [{ nodeId: 1, listeners: [{ name: 'CONTROLLER', host: 'raft-1', port: 8001 }] }])
   t.match(await client.call(describeQuorum, 0, { topics: topics.slice(1) }), {
     topics: [{ partitions: [{ errorCode: UNKNOWN_TOPIC_OR_PARTITION }] }]
   })
-  t.equal(asked.length, 1)
+  t.equal(requested.length, 1)
   t.match(await client.call(describeQuorum, 1, { topics: [{ name: '__metadata', partitions: [{ index: 0 }] }] }), {
     topics: [{ partitions: [{ leaderId: 1 }] }]
   })
@@ -434,8 +434,8 @@ t.test('DescribeQuorum', async t => {
 
 t.test('ClusterStatus', async t => {
   const { client } = await open(t, quorum)
-  const answer = await client.call(clusterStatus, 0, {})
-  t.match(answer, {
+  const result = await client.call(clusterStatus, 0, {})
+  t.match(result, {
     ...fine,
     clusterId: 'c',
     controllerId: 1,
@@ -447,21 +447,21 @@ t.test('ClusterStatus', async t => {
     underReplicated: 1,
     reassigning: 2
   })
-  t.strictSame(answer.voters, [{
+  t.strictSame(result.voters, [{
     memberId: 101,
     nodeId: 1,
     directoryId: '00112233445566778899aabbccddeeff',
     endOffset: 10,
     silentMs: -1
   }])
-  t.strictSame(answer.observers, [{
+  t.strictSame(result.observers, [{
     memberId: 102,
     nodeId: 2,
     directoryId: '0'.repeat(32),
     endOffset: 4,
     silentMs: 250
   }])
-  t.strictSame(answer.brokers[1], {
+  t.strictSame(result.brokers[1], {
     nodeId: 2,
     memberId: 102,
     name: 'broker-2',
@@ -500,7 +500,7 @@ t.test('ClusterStatus of a broker that is a cluster of its own', async t => {
 t.test('DrainBroker and UnregisterBroker', async t => {
   const drained = await open(t, { kind: 'broker-drained', ...fine, partitionsLeft: 4 })
   t.match(await drained.client.call(drainBroker, 0, { brokerId: 3, drain: true }), { ...fine, replicasLeft: 4 })
-  t.strictSame(drained.asked, [{ kind: 'drain-broker', nodeId: 3, drain: true }])
+  t.strictSame(drained.requested, [{ kind: 'drain-broker', nodeId: 3, drain: true }])
   const removed = await open(t, {
     kind: 'broker-removed',
     errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED,
@@ -510,18 +510,18 @@ t.test('DrainBroker and UnregisterBroker', async t => {
     errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED,
     errorMessage: 'no'
   })
-  t.strictSame(removed.asked, [{ kind: 'remove-broker', nodeId: 9 }])
+  t.strictSame(removed.requested, [{ kind: 'remove-broker', nodeId: 9 }])
 })
 
 t.test('UpdateFeatures', async t => {
-  const { client, asked } = await open(t, { kind: 'feature-answered', ...fine, level: 2 })
+  const { client, requested } = await open(t, { kind: 'feature-answered', ...fine, level: 2 })
   const level = { name: 'ringmq.version', maxVersionLevel: 2 }
   t.match(await client.call(updateFeatures, 1, { features: [level], validateOnly: true }), {
     ...fine,
     results: [{ name: 'ringmq.version', ...fine }]
   })
   t.match(await client.call(updateFeatures, 2, { features: [level] }), { ...fine, results: [] })
-  t.strictSame(asked, [
+  t.strictSame(requested, [
     { kind: 'finalize-feature', level: 2, validateOnly: true },
     { kind: 'finalize-feature', level: 2, validateOnly: false }
   ])
@@ -533,7 +533,7 @@ t.test('UpdateFeatures', async t => {
     })
   }
   t.match(await client.call(updateFeatures, 1, { features: [] }), { ...fine, results: [] })
-  t.equal(asked.length, 2)
+  t.equal(requested.length, 2)
 })
 
 t.test('a controller that says nothing', async t => {

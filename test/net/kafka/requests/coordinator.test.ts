@@ -34,23 +34,23 @@ const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
 async function open (
   t: Test,
   cluster = clusterImage([brokerImage(ownNode)])
-): Promise<{ kit: NetworkKit, client: RawClient, asked: string[] }> {
-  const asked: string[] = []
+): Promise<{ kit: NetworkKit, client: RawClient, requested: string[] }> {
+  const requested: string[] = []
   const kit = await NetworkKit.open(t, {
     cluster,
     groups: ({ kind, replyTo, correlation }: AnyMessage, out) => {
-      asked.push(kind)
-      const answer = kind === 'heartbeat'
+      requested.push(kind)
+      const result = kind === 'heartbeat'
         ? { kind: 'heartbeat-taken', errorCode: NONE }
         : {
           kind: 'groups-listed',
           groups: [{ groupId: 'g', protocolType: 'consumer', state: 'Stable', type: 'classic' }],
           topics: []
         }
-      out.tell(replyTo, { correlation, ...answer } as unknown as Message)
+      out.tell(replyTo, { correlation, ...result } as unknown as Message)
     }
   })
-  return { kit, client: await kit.connect(t), asked }
+  return { kit, client: await kit.connect(t), requested }
 }
 
 const beat = async (client: RawClient): Promise<number> =>
@@ -63,9 +63,9 @@ t.test('the live broker with the lowest number is the one for all groups', async
       self: 4 as never
     })
   )
-  const answer = await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a', 'b'] })
+  const result = await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a', 'b'] })
   t.strictSame(
-    answer.coordinators,
+    result.coordinators,
     ['a', 'b'].map(key => ({ key, nodeId: 3, host: 'host-3', port: 9003, errorCode: NONE, errorMessage: null }))
   )
   t.match(await client.call(findCoordinator, 0, { key: 'a' }), {
@@ -173,9 +173,9 @@ t.test('who cannot be told the offsets finds an error where it looks for it: at 
       [7, ErrorCode.UNSTABLE_OFFSET_COMMIT]
     ] as const
   ) {
-    const answer = await client.call(offsetFetch, version, { groupId: 'g', topics })
-    t.equal(answer.errorCode, version === 1 ? NONE : NOT_COORDINATOR)
-    t.match(answer.topics, [{
+    const result = await client.call(offsetFetch, version, { groupId: 'g', topics })
+    t.equal(result.errorCode, version === 1 ? NONE : NOT_COORDINATOR)
+    t.match(result.topics, [{
       name: topic,
       partitions: [0, 1].map(index => ({ index, committedOffset: -1, errorCode }))
     }])
@@ -279,11 +279,11 @@ t.test("offsets in a topic that is certainly deleted are in nobody's way", async
 })
 
 t.test('OffsetDelete asks for partitions that there are', async t => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const kit = await NetworkKit.open(t, {
     groups: ({ replyTo, correlation, groupId, topics }: AnyMessage, out) => {
-      asked.push([groupId, topics])
-      const refused = topics.map(({ id, partitions }: AnyMessage) => ({
+      requested.push([groupId, topics])
+      const rejected = topics.map(({ id, partitions }: AnyMessage) => ({
         id,
         partitions: partitions.map((partition: number) => ({
           partition,
@@ -292,13 +292,13 @@ t.test('OffsetDelete asks for partitions that there are', async t => {
       }))
       out.tell(
         replyTo,
-        { kind: 'offsets-deleted', correlation, errorCode: NONE, topics: refused } as unknown as Message
+        { kind: 'offsets-deleted', correlation, errorCode: NONE, topics: rejected } as unknown as Message
       )
     }
   })
   const client = await kit.connect(t)
   const partitions = (...indexes: number[]): Array<{ index: number }> => indexes.map(index => ({ index }))
-  const answer = await client.call(offsetDelete, 0, {
+  const result = await client.call(offsetDelete, 0, {
     groupId: 'g',
     topics: [
       { name: topic, partitions: partitions(0, 9, 0) },
@@ -306,9 +306,9 @@ t.test('OffsetDelete asks for partitions that there are', async t => {
       { name: topic, partitions: partitions(0) }
     ]
   })
-  t.strictSame(asked, [['g', [{ id: topicId, name: topic, partitions: [0] }]]])
+  t.strictSame(requested, [['g', [{ id: topicId, name: topic, partitions: [0] }]]])
   const unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  t.strictSame(answer.topics, [
+  t.strictSame(result.topics, [
     {
       name: topic,
       partitions: [{ index: 0, errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC }, { index: 9, errorCode: unknown }]
@@ -331,14 +331,14 @@ t.test('OffsetCommit by id tells an unknown topic from an unknown partition', as
 })
 
 t.test('it asks its own groups', async t => {
-  const { client, asked } = await open(t, clusterImage([brokerImage(2), brokerImage(ownNode)]))
+  const { client, requested } = await open(t, clusterImage([brokerImage(2), brokerImage(ownNode)]))
   t.equal(await beat(client), NONE)
   t.match(await client.call(listGroups, 4, {}), { errorCode: NONE, groups: [{ groupId: 'g' }] })
-  t.strictSame(asked, ['heartbeat', 'list-groups'])
+  t.strictSame(requested, ['heartbeat', 'list-groups'])
 })
 
 t.test('the others send members away, and have no groups', async t => {
-  const { client, asked } = await open(t, clusterImage([brokerImage(ownNode, { fenced: true }), brokerImage(2)]))
+  const { client, requested } = await open(t, clusterImage([brokerImage(ownNode, { fenced: true }), brokerImage(2)]))
   const group = { groupId: 'g', generationId: 1, memberId: 'm' }
   const offsets = [{ name: topic, partitions: [{ index: 0, committedOffset: 1 }] }]
   t.equal(await beat(client), NOT_COORDINATOR)
@@ -385,7 +385,7 @@ t.test('the others send members away, and have no groups', async t => {
     results: [{ groupId: 'g', errorCode: NOT_COORDINATOR }]
   })
   t.match(await client.call(listGroups, 4, {}), { errorCode: NONE, groups: [] })
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
 })
 
 t.test('when it goes, the next one takes over', async t => {

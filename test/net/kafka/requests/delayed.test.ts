@@ -29,12 +29,12 @@ const records = Uint8Array.of(1, 2, 3)
 const cluster = clusterImage([brokerImage(ownNode)], { featureLevel: pendingLevel })
 
 t.test('a batch with delays is an append that says so; one without is not', async t => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const kit = await NetworkKit.open(t, {
     cluster,
     partitions: 2,
     react: (message, out) => {
-      asked.push([message.acks, message.delays, [...message.records]])
+      requested.push([message.acks, message.delays, [...message.records]])
       appended(message, out, { baseOffset: 7 })
     }
   })
@@ -74,7 +74,7 @@ t.test('a batch with delays is an append that says so; one without is not', asyn
     timeoutMs: 1000,
     topics: [{ name: topic, partitions: [{ index: 0, records }] }]
   })
-  t.strictSame(asked, [[-1, true, [1, 2, 3]], [-1, true, [1, 2, 3]], [1, false, [1, 2, 3]]])
+  t.strictSame(requested, [[-1, true, [1, 2, 3]], [-1, true, [1, 2, 3]], [1, false, [1, 2, 3]]])
 })
 
 t.test('what is wrong with a delayed message is told in words, by Produce too', async t => {
@@ -141,12 +141,12 @@ t.test('a cluster that is being upgraded takes no delayed messages yet, and says
 })
 
 t.test('each partition is asked once for all of its messages, and answers stand in the order of the request', async t => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const kit = await NetworkKit.open(t, {
     partitions: 3,
     react: ({ replyTo, correlation, action, messages }: AnyMessage, out) => {
-      asked.push([action, messages])
-      const answers = messages.map(({ offset, ownId, dueMs }: any) => ({
+      requested.push([action, messages])
+      const results = messages.map(({ offset, ownId, dueMs }: any) => ({
         errorCode: 0,
         offset,
         ownId,
@@ -155,7 +155,7 @@ t.test('each partition is asked once for all of its messages, and answers stand 
         attempts: 0,
         bytes: 3
       }))
-      out.tell(replyTo, { kind: 'pending-answered', correlation, errorCode: 0, messages: answers } as Message)
+      out.tell(replyTo, { kind: 'pending-reply', correlation, errorCode: 0, messages: results } as Message)
     }
   })
   const client = await kit.connect(t)
@@ -189,7 +189,7 @@ t.test('each partition is asked once for all of its messages, and answers stand 
     }),
     { topics: [{ topicId, partitions: [{ messages: [{ dueMs: 99 }] }] }] }
   )
-  t.match(asked, [
+  t.match(requested, [
     ['query', [{ offset: 4 }, { ownId: 'a' }]],
     ['query', [{ offset: 5 }]],
     ['cancel', [{ offset: 4 }, { ownId: 'a' }]],

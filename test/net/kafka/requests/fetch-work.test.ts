@@ -25,19 +25,19 @@ const planOf = (bytes: number) => ({
 })
 
 t.test('without a session too a partition is fetched once, from where it was named last', async t => {
-  const asked: number[] = []
+  const requested: number[] = []
   const kit = await NetworkKit.open(t, {
     partitions: 3,
     react: (message, out) => {
       if (message.kind !== 'fetch') return
-      asked.push(message.offset)
+      requested.push(message.offset)
       fetched(message, out)
     }
   })
   const client = await kit.connect(t)
   const entries = Array.from({ length: 60_000 }, (_, i) => ({ topic, partition: 2 - i % 3, offset: i }))
   const response = await fetchFrom(client, entries, { maxWaitMs: 0 })
-  t.strictSame(asked, [59_997, 59_998, 59_999])
+  t.strictSame(requested, [59_997, 59_998, 59_999])
   t.strictSame([...partitionsOf(response).keys()], [2, 1, 0].map(index => `${topic}/${index}`))
 })
 
@@ -57,7 +57,7 @@ t.test('a fetch that waits is answered when all its partitions together have eno
   })
   const client = await kit.connect(t)
   let done = false
-  const answer = fetchFrom(client, [0, 1, 2].map(partition => ({ topic, partition, offset: partition, bytes: 100 })), {
+  const result = fetchFrom(client, [0, 1, 2].map(partition => ({ topic, partition, offset: partition, bytes: 100 })), {
     ...forLong,
     minBytes: 200
   }).then(() => {
@@ -78,15 +78,15 @@ t.test('a fetch that waits is answered when all its partitions together have eno
     t.notOk(done, sum)
   }
   now(0, 41)
-  await t.resolves(answer, '200')
+  await t.resolves(result, '200')
 })
 
 t.test('readers of committed messages wait for more of these, others for more of any', async t => {
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     react: (message, out) => {
       if (message.kind !== 'fetch') return
-      asked.push({ ...message })
+      requested.push({ ...message })
       fetched(
         message,
         out,
@@ -102,7 +102,7 @@ t.test('readers of committed messages wait for more of these, others for more of
       .get(`${topic}/0`)
     t.match(partition, { highWatermark: 12, lastStableOffset: 10 })
     t.same(partition!.abortedTransactions, abortedTransactions)
-    t.match(asked.splice(0), [
+    t.match(requested.splice(0), [
       { beyond: -1, committedOnly: isolationLevel === 1 },
       { beyond, committedOnly: isolationLevel === 1 }
     ])

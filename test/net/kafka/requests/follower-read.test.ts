@@ -46,22 +46,22 @@ const plan = {
   memory
 }
 
-async function openKit (t: Test, enableFollowerRead: boolean): Promise<{ kit: NetworkKit, asked: AnyMessage[] }> {
-  const asked: AnyMessage[] = []
+async function openKit (t: Test, enableFollowerRead: boolean): Promise<{ kit: NetworkKit, requested: AnyMessage[] }> {
+  const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     images,
     cluster: clusterImage(brokers),
     network: { enableFollowerRead },
     react: (message, out) => {
       if (message.kind !== 'fetch') return
-      asked.push({ ...message })
+      requested.push({ ...message })
       fetched(message, out, { highWatermark: 1, plan })
     }
   })
-  return { kit, asked }
+  return { kit, requested }
 }
 
-type Answer = ResponseToRead<typeof fetch>
+type PartitionResult = ResponseToRead<typeof fetch>
 interface Wanted {
   readonly version?: number
   readonly index?: number
@@ -73,14 +73,14 @@ async function read (
   client: RawClient,
   rackId: string,
   { version = 12, index = 0, maxWaitMs = 0, minBytes = 1 }: Wanted = {}
-): Promise<Answer['topics'][number]['partitions'][number]> {
-  const answer = await client.call(fetch, version, {
+): Promise<PartitionResult['topics'][number]['partitions'][number]> {
+  const result = await client.call(fetch, version, {
     maxWaitMs,
     minBytes,
     rackId,
     topics: [{ name: topic, topicId, partitions: [{ index, fetchOffset: 0, partitionMaxBytes: 1000 }] }]
   })
-  return answer.topics[0]!.partitions[0]!
+  return result.topics[0]!.partitions[0]!
 }
 
 t.test('the leader sends a client to a replica of its rack that is in sync', async t => {
@@ -145,18 +145,18 @@ t.test('otherwise it reads here', async t => {
 })
 
 t.test('partitions are told whether a follower may answer', async t => {
-  const { kit, asked } = await openKit(t, true)
+  const { kit, requested } = await openKit(t, true)
   const client = await kit.connect(t)
   await read(client, 'a')
   await read(client, '')
   await read(client, 'b', { version: 10 })
-  const { kit: strict, asked: askedStrictly } = await openKit(t, false)
+  const { kit: strict, requested: requestedStrictly } = await openKit(t, false)
   await read(await strict.connect(t), 'a')
-  t.strictSame([...asked, ...askedStrictly].map(({ replicaOk }) => replicaOk), [true, false, false, false])
+  t.strictSame([...requested, ...requestedStrictly].map(({ replicaOk }) => replicaOk), [true, false, false, false])
 })
 
 t.test('in a session it is said once, and what the client has is remembered', async t => {
-  const { kit, asked } = await openKit(t, true)
+  const { kit, requested } = await openKit(t, true)
   const client = await kit.connect(t)
   const topics = [{ topicId, partitions: [{ index: 0, fetchOffset: 0, lastFetchedEpoch: 4, partitionMaxBytes: 1000 }] }]
   const { sessionId, topics: sent } = await client.call(fetch, 13, {
@@ -185,15 +185,15 @@ t.test('in a session it is said once, and what the client has is remembered', as
     sessionEpoch: 2,
     topics: [{ topicId, partitions: [{ ...topics[0]!.partitions[0]!, lastFetchedEpoch: 6 }] }]
   })
-  t.strictSame(asked.map(({ lastFetchedEpoch }) => lastFetchedEpoch), [4, 4, 6])
+  t.strictSame(requested.map(({ lastFetchedEpoch }) => lastFetchedEpoch), [4, 4, 6])
 })
 
 t.test("a client whose log left the leader's is told where, at once and without records", async t => {
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     react: (message, out) => {
       if (message.kind !== 'fetch') return
-      asked.push({ ...message })
+      requested.push({ ...message })
       fetched(message, out, {
         highWatermark: 9,
         diverging: message.lastFetchedEpoch === 5 ? { epoch: 3, endOffset: 7 } : null
@@ -201,7 +201,7 @@ t.test("a client whose log left the leader's is told where, at once and without 
     }
   })
   const client = await kit.connect(t)
-  const ask = async (version: number, lastFetchedEpoch: number, maxWaitMs: number): Promise<Answer> =>
+  const ask = async (version: number, lastFetchedEpoch: number, maxWaitMs: number): Promise<PartitionResult> =>
     await client.call(fetch, version, {
       maxWaitMs,
       minBytes: 1,
@@ -221,5 +221,5 @@ t.test("a client whose log left the leader's is told where, at once and without 
   }
   t.equal((await ask(12, 3, 0)).topics[0]!.partitions[0]!.divergingEpoch, null)
   t.equal((await ask(11, 5, 0)).topics[0]!.partitions[0]!.divergingEpoch, null, 'a version that cannot ask')
-  t.strictSame(asked.map(({ lastFetchedEpoch }) => lastFetchedEpoch), [5, 5, 3, -1])
+  t.strictSame(requested.map(({ lastFetchedEpoch }) => lastFetchedEpoch), [5, 5, 3, -1])
 })

@@ -29,10 +29,10 @@ t.test('the wait ends, and a job that comes all the same stays reserved: a repea
     }
   })
   const client = await kit.connect(t)
-  const refused = t.rejects(client.call(jobReserve, 0, { tubes: ['a'], limit: 1, token: 7, maxWaitMs: 60_000 }))
+  const rejected = t.rejects(client.call(jobReserve, 0, { tubes: ['a'], limit: 1, token: 7, maxWaitMs: 60_000 }))
   await until(() => told.length > 0)
   client.close()
-  await refused
+  await rejected
   await until(() => told.length > 1)
   t.strictSame(told.map(({ kind, token }) => [kind, token]), [['claim-jobs', 7], ['end-claim', 7]])
 })

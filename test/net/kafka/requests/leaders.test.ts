@@ -116,9 +116,9 @@ t.test("Produce: each refused partition names its leader, and the leaders' addre
   const kit = await openKit(t)
   const client = await introduced(t, kit)
   for (const version of [10, 12, 13]) {
-    const answer = await produceAll(client, version)
-    t.strictSame(rows(answer), expected, `version ${version}`)
-    t.strictSame(answer.nodeEndpoints, endpoints)
+    const result = await produceAll(client, version)
+    t.strictSame(rows(result), expected, `version ${version}`)
+    t.strictSame(result.nodeEndpoints, endpoints)
   }
   const old = await produceAll(client, 9)
   t.strictSame(rows(old), plainRows)
@@ -128,9 +128,9 @@ t.test('Fetch: the same, and it does not wait', async t => {
   const kit = await openKit(t)
   const client = await introduced(t, kit)
   for (const version of [12, 13, 15]) {
-    const answer = await fetchAll(client, version)
-    t.strictSame(rows(answer), expected, `version ${version}`)
-    t.strictSame(answer.nodeEndpoints, [], 'which this version has no place for')
+    const result = await fetchAll(client, version)
+    t.strictSame(rows(result), expected, `version ${version}`)
+    t.strictSame(result.nodeEndpoints, [], 'which this version has no place for')
   }
   for (const version of [16, 18]) t.strictSame((await fetchAll(client, version)).nodeEndpoints, endpoints)
   t.strictSame(rows(await fetchAll(client, 11)), plainRows)
@@ -171,12 +171,12 @@ t.test("other errors are not the leader's matter", async t => {
     topics: [{ partitions: [{ errorCode: ErrorCode.CORRUPT_MESSAGE, currentLeader: null }] }],
     nodeEndpoints: []
   })
-  const fetchedAnswer = await client.call(fetch, 16, {
+  const fetchedResponse = await client.call(fetch, 16, {
     maxWaitMs: 0,
     minBytes: 1,
     topics: [{ topicId, partitions: [{ index: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
   })
-  t.match(fetchedAnswer, {
+  t.match(fetchedResponse, {
     topics: [{ partitions: [{ errorCode: UNKNOWN_LEADER_EPOCH, currentLeader: null }] }],
     nodeEndpoints: []
   })
@@ -206,8 +206,8 @@ t.test('a session of fetches learns of a new leader too', async t => {
     'nothing new'
   )
   errorCode = NOT_LEADER_OR_FOLLOWER
-  const answer = await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch: 2, topics: [] })
-  t.match(answer, {
+  const result = await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch: 2, topics: [] })
+  t.match(result, {
     topics: [{ partitions: [{ errorCode, currentLeader: { leaderId: 2, leaderEpoch: 7 } }] }],
     nodeEndpoints: [{ nodeId: 2 }]
   })

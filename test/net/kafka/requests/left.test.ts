@@ -10,9 +10,9 @@ import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 t.setTimeout(600_000)
 
 t.test('a question whose client has left is open no more', async t => {
-  const asked: AnyMessage[] = []
+  const requested: AnyMessage[] = []
   const react = (message: AnyMessage): void => {
-    asked.push({ ...message })
+    requested.push({ ...message })
   }
   const kit = await NetworkKit.open(t, { groups: react, controller: react, react })
   const client = await kit.connect(t)
@@ -29,12 +29,12 @@ t.test('a question whose client has left is open no more', async t => {
     topics: [{ name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }]
   })
   client.send(listOffsets, 7, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] })
-  await until(() => asked.length === 4)
+  await until(() => requested.length === 4)
   t.equal(kit.system.stats().openAsks, 4)
   client.close()
   await until(() => kit.kafka.connections.count === 0)
   t.equal(kit.system.stats().openAsks, 0)
-  for (const { replyTo, correlation } of asked) {
+  for (const { replyTo, correlation } of requested) {
     kit.system.tell(replyTo, { kind: 'undeliverable', correlation, reason: 'dead' } as AnyMessage)
   }
   t.equal(kit.system.stats().crashes, 0)

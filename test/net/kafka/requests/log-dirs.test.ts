@@ -29,9 +29,9 @@ t.test('sizes of the replicas on this broker, under its folder', async t => {
       totalBytes: -1
     }]
   })
-  const asked = [{ name: topic, partitions: [0, 1, 7] }, { name: 'u', partitions: [0] }]
+  const requested = [{ name: topic, partitions: [0, 1, 7] }, { name: 'u', partitions: [0] }]
   t.strictSame(
-    (await client.call(describeLogDirs, 1, { topics: asked })).results[0]!.topics,
+    (await client.call(describeLogDirs, 1, { topics: requested })).results[0]!.topics,
     [],
     'a damaged one has no size'
   )

@@ -25,13 +25,13 @@ const images = [
 t.test('Metadata: live brokers, the controller, and who leads what', async t => {
   const kit = await NetworkKit.open(t, { images, cluster })
   const client = await kit.connect(t)
-  const answer = await client.call(metadata, 12, { topics: null })
-  t.strictSame(answer.brokers, [
+  const result = await client.call(metadata, 12, { topics: null })
+  t.strictSame(result.brokers, [
     { nodeId: 1, host: 'host-1', port: 9001, rack: null },
     { nodeId: 2, host: 'host-2', port: 9002, rack: 'b' }
   ])
-  t.match(answer, { clusterId: 'c', controllerId: 2 })
-  t.strictSame(answer.topics[0]!.partitions, [
+  t.match(result, { clusterId: 'c', controllerId: 2 })
+  t.strictSame(result.topics[0]!.partitions, [
     {
       errorCode: 0,
       index: 0,
@@ -195,10 +195,10 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
     network: { features: { min: 1, max: 3 } }
   })
   const client = await kit.connect(t)
-  const answer = await client.call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
-  t.strictSame(answer.supportedFeatures, [{ name: 'ringmq.version', minVersion: 1, maxVersion: 3 }])
-  t.equal(answer.finalizedFeaturesEpoch, 2)
-  t.strictSame(answer.finalizedFeatures, [{ name: 'ringmq.version', maxVersionLevel: 2, minVersionLevel: 2 }])
+  const result = await client.call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
+  t.strictSame(result.supportedFeatures, [{ name: 'ringmq.version', minVersion: 1, maxVersion: 3 }])
+  t.equal(result.finalizedFeaturesEpoch, 2)
+  t.strictSame(result.finalizedFeatures, [{ name: 'ringmq.version', maxVersionLevel: 2, minVersionLevel: 2 }])
   t.equal((await client.call(apiVersions, 0, {})).errorCode, 0)
   const supported = { minVersion: featureRange.min, maxVersion: featureRange.max }
   const early = await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel: 0 }) })

@@ -41,10 +41,10 @@ t.test('clients that do not know of offsets that are not available yet are told 
 })
 
 t.test('who reads committed messages only asks for their end', async t => {
-  const asked: boolean[] = []
+  const requested: boolean[] = []
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation, committedOnly }: AnyMessage, out) => {
-      asked.push(committedOnly)
+      requested.push(committedOnly)
       out.tell(
         replyTo,
         { kind: 'listed-offset', correlation, errorCode: 0, offset: 3, leaderEpoch: 1, plan: null } as Message
@@ -58,14 +58,14 @@ t.test('who reads committed messages only asks for their end', async t => {
       topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }]
     })
   }
-  t.strictSame(asked, [false, true])
+  t.strictSame(requested, [false, true])
 })
 
 t.test('a question that a version does not have is refused, and not taken for a moment', async t => {
-  const asked: number[] = []
+  const requested: number[] = []
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation, timestamp }: AnyMessage, out) => {
-      asked.push(timestamp)
+      requested.push(timestamp)
       out.tell(
         replyTo,
         { kind: 'listed-offset', correlation, errorCode: 0, offset: -1, leaderEpoch: -1, plan: null } as Message
@@ -85,5 +85,5 @@ t.test('a question that a version does not have is refused, and not taken for a 
     await client.call(listOffsets, 11, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -7 }] }] }),
     { topics: [{ partitions: [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, offset: -1 }] }] }
   )
-  t.strictSame(asked.toSorted(), [-3, -4, -5, -5], 'nothing is ever to be tiered')
+  t.strictSame(requested.toSorted(), [-3, -4, -5, -5], 'nothing is ever to be tiered')
 })

@@ -65,10 +65,10 @@ t.test('DescribeConfigs: all keys that any of them names', async t => {
 })
 
 t.test('DescribeGroups and OffsetFetch', async t => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const kit = await NetworkKit.open(t, {
     groups: ({ kind, replyTo, correlation, groupIds, groups }: AnyMessage, out) => {
-      asked.push(groupIds ?? groups)
+      requested.push(groupIds ?? groups)
       out.tell(
         replyTo,
         (kind === 'describe-groups'
@@ -97,7 +97,7 @@ t.test('DescribeGroups and OffsetFetch', async t => {
   })
   const client = await kit.connect(t)
   await client.call(describeGroups, 5, { groups: ['a', 'b', ...times(1000, 'a')] })
-  t.strictSame(asked.pop(), ['a', 'b'])
+  t.strictSame(requested.pop(), ['a', 'b'])
   const old = await client.call(offsetFetch, 7, {
     groupId: 'a',
     topics: [
@@ -106,7 +106,7 @@ t.test('DescribeGroups and OffsetFetch', async t => {
       { name: topic, partitionIndexes: [2, 1] }
     ]
   })
-  t.strictSame(asked.pop(), [{ groupId: 'a', topics: [{ id: topicId, partitions: [0, 1, 2] }], isPartial: true }])
+  t.strictSame(requested.pop(), [{ groupId: 'a', topics: [{ id: topicId, partitions: [0, 1, 2] }], isPartial: true }])
   t.strictSame(old.topics.map(({ name, partitions }) => [name, partitions.map(({ index }) => index)]), [
     [topic, [0, 1, 2]],
     ['u', [0]]
@@ -125,7 +125,7 @@ t.test('DescribeGroups and OffsetFetch', async t => {
       group('c', 'u')
     ]
   })
-  t.strictSame(asked.pop(), [
+  t.strictSame(requested.pop(), [
     { groupId: 'a', topics: [{ id: topicId, partitions: [0] }], isPartial: true },
     { groupId: 'b', topics: [], isPartial: true },
     { groupId: 'c', topics: null, isPartial: false }
@@ -146,11 +146,11 @@ t.test('DescribeGroups and OffsetFetch', async t => {
 })
 
 t.test('ListOffsets: the first question to a partition is the one that counts', async t => {
-  const asked: number[] = []
+  const requested: number[] = []
   const kit = await NetworkKit.open(t, {
     partitions: 2,
     react: ({ replyTo, correlation, timestamp }: AnyMessage, out) => {
-      asked.push(timestamp)
+      requested.push(timestamp)
       out.tell(
         replyTo,
         { kind: 'listed-offset', correlation, errorCode: 0, offset: timestamp, leaderEpoch: 1, plan: null } as Message
@@ -166,7 +166,7 @@ t.test('ListOffsets: the first question to a partition is the one that counts', 
       { name: topic, partitions: [at(0, 12), at(1, 13)] }
     ]
   })
-  t.strictSame(asked, [10, 12])
+  t.strictSame(requested, [10, 12])
   t.strictSame(topics.map(({ name, partitions }) => [name, partitions.map(({ index, offset }) => [index, offset])]), [
     [topic, [[1, 10], [0, 12]]],
     ['u', [[0, -1]]]

@@ -66,24 +66,24 @@ const imageOf = (
 })
 const offsets = imageOf(groupsTopic, 'c')
 
-/** @param answer  what a coordinator says besides `errorCode` 0 */
+/** @param respond  what a coordinator says besides `errorCode` 0 */
 async function open (
   t: Test,
-  answer: (asked: AnyMessage) => object
-): Promise<{ client: RawClient, asked: AnyMessage[] }> {
-  const asked: AnyMessage[] = []
+  respond: (sent: AnyMessage) => object
+): Promise<{ client: RawClient, requested: AnyMessage[] }> {
+  const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     cluster: clusterImage([brokerImage(ownNode), brokerImage(elsewhere)], { featureLevel: transactionsTopic.level }),
     topics: [imageOf(transactionsTopic, 'd'), offsets],
     react: (message, out) => {
-      asked.push(message)
+      requested.push(message)
       out.tell(
         message.replyTo,
-        { correlation: message.correlation, errorCode: NONE, ...answer(message) } as unknown as Message
+        { correlation: message.correlation, errorCode: NONE, ...respond(message) } as unknown as Message
       )
     }
   })
-  return { client: await kit.connect(t), asked }
+  return { client: await kit.connect(t), requested }
 }
 
 const producer = { transactionalId: 'a', producerId: 7, producerEpoch: 3 }
@@ -106,7 +106,7 @@ t.test('clients are sent to whoever leads the partition of the transactional id'
 })
 
 t.test('a producer gets its identity, and the next one with the end of a transaction', async t => {
-  const { client, asked } = await open(t, ({ kind }) => ({
+  const { client, requested } = await open(t, ({ kind }) => ({
     kind: kind === 'init-producer' ? 'producer-ready' : 'transaction-decided',
     producerId: 7,
     epoch: 4
@@ -122,7 +122,7 @@ t.test('a producer gets its identity, and the next one with the end of a transac
     producerId: 7,
     producerEpoch: 4
   })
-  t.match(asked, [
+  t.match(requested, [
     { kind: 'init-producer', transactionalId: 'a', producerId: 7, epoch: 3, timeoutMs: 5000 },
     { kind: 'end-transaction', isCommit: true, raisesEpoch: false, connection: Number },
     { kind: 'end-transaction', isCommit: false, raisesEpoch: true }
@@ -130,7 +130,7 @@ t.test('a producer gets its identity, and the next one with the end of a transac
 })
 
 t.test('only a request without an identity can be late by its connection', async t => {
-  const { client, asked } = await open(t, () => ({ kind: 'producer-ready', producerId: 7, epoch: 4 }))
+  const { client, requested } = await open(t, () => ({ kind: 'producer-ready', producerId: 7, epoch: 4 }))
   for (const id of [-1, 0, 7]) {
     await client.call(initProducerId, 4, {
       transactionalId: 'a',
@@ -139,11 +139,11 @@ t.test('only a request without an identity can be late by its connection', async
       producerEpoch: id
     })
   }
-  t.strictSame(asked.map(({ connection }) => connection !== 0), [true, true, false])
+  t.strictSame(requested.map(({ connection }) => connection !== 0), [true, true, false])
 })
 
 t.test('partitions join by the ids of their topics, one transaction or several', async t => {
-  const { client, asked } = await open(t, ({ adds }) => ({
+  const { client, requested } = await open(t, ({ adds }) => ({
     kind: 'transaction-joined',
     number: 1,
     missing: adds === true ? [] : [[topicId, [0]]]
@@ -162,7 +162,7 @@ t.test('partitions join by the ids of their topics, one transaction or several',
     transactions.map(({ transactionalId, topics }) => [transactionalId, topics[0]!.partitions[0]!.errorCode]),
     [['a', NONE], ['a2', TRANSACTION_ABORTABLE], [theirs, NOT_COORDINATOR]]
   )
-  t.match(asked[0], {
+  t.match(requested[0], {
     kind: 'join-transaction',
     transactionalId: 'a',
     producerId: 7,
@@ -170,19 +170,19 @@ t.test('partitions join by the ids of their topics, one transaction or several',
     adds: true,
     topics: [[topicId, [0]]]
   })
-  t.equal(asked.length, 3)
+  t.equal(requested.length, 3)
   const older = await client.call(addPartitionsToTxn, 4, { transactions: [{ ...producer, verifyOnly: true, topics }] })
   t.equal(older.transactions[0]!.topics[0]!.partitions[0]!.errorCode, INVALID_TXN_STATE)
 })
 
 t.test('one partition that cannot take part keeps the others out', async t => {
-  const { client, asked } = await open(t, () => ({}))
+  const { client, requested } = await open(t, () => ({}))
   const codesOf = async (name: string, index: number): Promise<number[]> => {
-    const answer = await client.call(addPartitionsToTxn, 3, {
+    const result = await client.call(addPartitionsToTxn, 3, {
       ...producer,
       topics: [...topics, { name, partitions: [index] }]
     })
-    return answer.topics.map(({ partitions }) => partitions[0]!.errorCode)
+    return result.topics.map(({ partitions }) => partitions[0]!.errorCode)
   }
   t.strictSame(await codesOf('no-such-topic', 0), [OPERATION_NOT_ATTEMPTED, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
   t.strictSame(await codesOf(topic, 99), [OPERATION_NOT_ATTEMPTED, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
@@ -190,13 +190,16 @@ t.test('one partition that cannot take part keeps the others out', async t => {
     OPERATION_NOT_ATTEMPTED,
     ErrorCode.TOPIC_AUTHORIZATION_FAILED
   ])
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
 })
 
 t.test("a group's offsets join by the partition that keeps them", async t => {
-  const { client, asked } = await open(t, () => ({ kind: 'transaction-joined', number: 1, missing: [] }))
+  const { client, requested } = await open(t, () => ({ kind: 'transaction-joined', number: 1, missing: [] }))
   t.match(await client.call(addOffsetsToTxn, 3, { ...producer, groupId: 'g' }), { errorCode: NONE })
-  t.match(asked, [{ kind: 'join-transaction', topics: [[offsets.id, [groupPartition('g', groupsTopic.partitions)]]] }])
+  t.match(requested, [{
+    kind: 'join-transaction',
+    topics: [[offsets.id, [groupPartition('g', groupsTopic.partitions)]]]
+  }])
 })
 
 t.test('older versions get errors that they know', async t => {
@@ -219,13 +222,16 @@ t.test('older versions get errors that they know', async t => {
 })
 
 t.test("an identity is whole, and another producer's means that somebody took over", async t => {
-  const { client, asked } = await open(t, () => ({ kind: 'answer', errorCode: ErrorCode.INVALID_PRODUCER_ID_MAPPING }))
+  const { client, requested } = await open(t, () => ({
+    kind: 'answer',
+    errorCode: ErrorCode.INVALID_PRODUCER_ID_MAPPING
+  }))
   const codeOf = async (version: number, identity: object): Promise<number> =>
     (await client.call(initProducerId, version, { transactionalId: 'a', transactionTimeoutMs: 1, ...identity }))
       .errorCode
   t.equal(await codeOf(4, { producerId: 7 }), ErrorCode.INVALID_REQUEST)
   t.equal(await codeOf(4, { producerEpoch: 0 }), ErrorCode.INVALID_REQUEST)
-  t.strictSame(asked, [])
+  t.strictSame(requested, [])
   t.equal(await codeOf(4, { producerId: 7, producerEpoch: 0 }), PRODUCER_FENCED)
   t.equal(await codeOf(3, { producerId: 7, producerEpoch: 0 }), INVALID_PRODUCER_EPOCH)
 })
@@ -241,7 +247,7 @@ t.test('tools see the transactions of a broker', async t => {
     epoch: 3,
     topics: [[topicId, [0]], ['e'.repeat(32), [2]]]
   }
-  const { client, asked } = await open(t, ({ kind }) =>
+  const { client, requested } = await open(t, ({ kind }) =>
     kind === 'describe-transactions'
       ? { kind: 'transactions-described', transactions: [row] }
       : { kind: 'transactions-listed', transactions: [{ transactionalId: 'a', producerId: 7, state: 'Ongoing' }] })
@@ -265,7 +271,7 @@ t.test('tools see the transactions of a broker', async t => {
     durationFilterMs: 10
   })
   t.match(listed, { errorCode: NONE, unknownStates: ['Sleeping'] })
-  t.match(asked.at(-1), { kind: 'list-transactions', states: ['Ongoing'], openForMs: 10 })
+  t.match(requested.at(-1), { kind: 'list-transactions', states: ['Ongoing'], openForMs: 10 })
   t.match(await client.call(listTransactions, 0, { statesFilter: ['Sleeping'], producerIdsFilter: [] }), {
     unknownStates: ['Sleeping'],
     transactions: []

@@ -35,8 +35,8 @@ async function open (
   t: Test,
   codeOf: () => number,
   featureLevel = transactionsTopic.level
-): Promise<{ client: RawClient, asked: AnyMessage[] }> {
-  const asked: AnyMessage[] = []
+): Promise<{ client: RawClient, requested: AnyMessage[] }> {
+  const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     cluster: clusterImage([brokerImage(ownNode)], { featureLevel }),
     topics: [{
@@ -46,7 +46,7 @@ async function open (
       partitions: Array.from({ length: groupsTopic.partitions }, () => partitionImage({ actor: partitionId }))
     }],
     react: (message, out) => {
-      asked.push(message)
+      requested.push(message)
       const errorCodes = message.topics?.flatMap(({ partitions }: AnyMessage) => partitions.map(codeOf))
       const groups = message.groups?.map(({ groupId }: AnyMessage) => ({
         groupId,
@@ -57,7 +57,7 @@ async function open (
       out.tell(message.replyTo, { kind: 'answer', correlation: message.correlation, errorCodes, groups } as Message)
     }
   })
-  return { client: await kit.connect(t), asked }
+  return { client: await kit.connect(t), requested }
 }
 
 const request = { transactionalId: 'a', groupId: 'g', producerId: 7, producerEpoch: 3 }
@@ -76,12 +76,12 @@ async function codesOf (client: RawClient, version: number, fields: Partial<type
 }
 
 t.test('the coordinator gets what exists, by the ids of topics', async t => {
-  const { client, asked } = await open(t, () => NONE)
+  const { client, requested } = await open(t, () => NONE)
   for (const version of versions) {
     t.strictSame(await codesOf(client, version), [NONE, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION])
   }
   t.match(
-    asked,
+    requested,
     versions.map(version => ({
       kind: 'transaction-offset-commit',
       transactionalId: 'a',
@@ -118,14 +118,14 @@ t.test('older versions get errors that their clients survive', async t => {
 })
 
 t.test('requests that no coordinator is asked about', async t => {
-  const { client, asked } = await open(t, () => NONE)
+  const { client, requested } = await open(t, () => NONE)
   t.equal((await codesOf(client, 5, { groupId: '' }))[0], ErrorCode.INVALID_GROUP_ID)
   t.equal((await codesOf(client, 5, { transactionalId: '' }))[0], ErrorCode.INVALID_REQUEST)
   t.equal((await codesOf(client, 5, { producerId: -1 }))[0], ErrorCode.INVALID_PRODUCER_ID_MAPPING)
   t.equal((await codesOf(client, 5, { producerEpoch: -1 }))[0], ErrorCode.INVALID_PRODUCER_ID_MAPPING)
   const older = await open(t, () => NONE, transactionsTopic.level - 1)
   t.equal((await codesOf(older.client, 4))[0], ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-  t.strictSame([...asked, ...older.asked], [])
+  t.strictSame([...requested, ...older.requested], [])
 })
 
 t.test('a late one ends its connection', async t => {
@@ -135,9 +135,9 @@ t.test('a late one ends its connection', async t => {
 })
 
 t.test('consumers say whether they want stable offsets only', async t => {
-  const { client, asked } = await open(t, () => NONE)
+  const { client, requested } = await open(t, () => NONE)
   for (const requireStable of [false, true]) {
     await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }], requireStable })
   }
-  t.match(asked, [{ kind: 'offset-fetch', requiresStable: false }, { kind: 'offset-fetch', requiresStable: true }])
+  t.match(requested, [{ kind: 'offset-fetch', requiresStable: false }, { kind: 'offset-fetch', requiresStable: true }])
 })
