@@ -10,7 +10,7 @@ import { mkdirSync } from 'node:fs'
 import { createServer, Socket } from 'node:net'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { respond, type ConnectionLike, type Topics } from './limit-answers.ts'
+import { respond, type ConnectionLike, type Topics } from './limit-responses.ts'
 import { Partition, pool, type SyncKind } from './limit-partition.ts'
 import { apiKey } from './wire.ts'
 

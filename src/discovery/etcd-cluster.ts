@@ -12,7 +12,7 @@ import { formatAddress, type HostPort } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { EtcdPort, Lease } from './etcd-client.ts'
 import { DiscoveryError, founderOf, type Joined } from './membership.ts'
-import { readDiscovered } from './answers.ts'
+import { readDiscovered } from './responses.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
 

@@ -17,7 +17,7 @@ import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
-import { readDiscovered } from './answers.ts'
+import { readDiscovered } from './responses.ts'
 import type { EtcdCluster } from './etcd-cluster.ts'
 import {
   aloneIn,

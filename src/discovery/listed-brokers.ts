@@ -23,7 +23,7 @@
  */
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
-import { readDiscovered } from './answers.ts'
+import { readDiscovered } from './responses.ts'
 import { DiscoveryError, foundedBy, type FoundingBroker, type Joined, mixUp } from './membership.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'

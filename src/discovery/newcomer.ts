@@ -4,7 +4,7 @@ import { formatAddress, type HostPort, isWildcard, parseAddress } from '../base/
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
-import { readJoinResponse } from './answers.ts'
+import { readJoinResponse } from './responses.ts'
 import { DiscoveryError, type Joined, sortedEndpoints } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'
 import type { Waiting } from './waiting.ts'

@@ -5,7 +5,7 @@
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
-import { readDiscovered, readJoinResponse } from './answers.ts'
+import { readDiscovered, readJoinResponse } from './responses.ts'
 import type { Membership } from './membership.ts'
 import { endpointsOf } from './newcomer.ts'
 import type { JoinResponse, JoinRequest, PeerCalls } from './peer-calls.ts'

@@ -1,5 +1,5 @@
 /** What the servers of all protocols decide alike about connections: which to reject, and which ends to log. */
-import type { RateLimitedLogger } from './complaints.ts'
+import type { RateLimitedLogger } from './rate-limited-logger.ts'
 import type { Connection } from './connection.ts'
 
 export interface ConnectionCapacity {

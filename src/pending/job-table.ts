@@ -4,7 +4,7 @@
  */
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
-import { IdempotencyKeys } from './own-ids.ts'
+import { IdempotencyKeys } from './idempotency-keys.ts'
 
 /** The columns themselves, in memory and in files; rows have the same numbers as in {@link Rows}. */
 export interface JobArrays {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { GuardedDate } from '../../src/actors/timing-wheel/believed-date.ts'
+import { GuardedDate } from '../../src/actors/timing-wheel/guarded-date.ts'
 import type { WheelDue } from '../../src/actors/timing-wheel/messages.ts'
 import { TimingWheelActor } from '../../src/actors/timing-wheel/timing-wheel.ts'
 import type { Message } from '../../src/base/effect.ts'

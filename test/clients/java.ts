@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { kafkaClasspath, type kafkaTool, type KafkaToolOptions, runKafkaTool } from '../../bench/peers/kafka.ts'
 import { runProgram } from '../../bench/process-stats.ts'
-import { ProcessProducer } from './asked-process.ts'
+import { ProcessProducer } from './client-process.ts'
 import type { Client, Member, Sample, Target } from './client.ts'
 import { memberProcess } from './line-process.ts'
 

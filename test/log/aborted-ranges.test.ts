@@ -11,7 +11,7 @@ import { leaderEpochOf } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import fc from '../properties.ts'
-import { Draws } from '../sim/walks/draws.ts'
+import { Draws } from '../sim/models/draws.ts'
 import { testSeeds } from '../seeds.ts'
 import { batchOf, type BatchSeen, LogHost, readPlan, splitBatches } from './kit.ts'
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { mutants, visibleChanges } from './bugs.ts'
+import { mutants, visibleChanges } from './mutants.ts'
 import { explore, type Outcome } from './model.ts'
 import { samples } from './recovery.ts'
 import { scenarios, smallBounds } from './scenarios.ts'

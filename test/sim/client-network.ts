@@ -5,7 +5,7 @@
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { ClientSocket, ReadInto } from '../../src/net/client-socket.ts'
 import { Arena } from './arena.ts'
-import type { Incarnation } from './life.ts'
+import type { Incarnation } from './incarnation.ts'
 import type { World } from './world.ts'
 
 /** How often is looked whether a cut way is whole again. */

@@ -1,5 +1,5 @@
 /** What is to happen, by virtual time: a binary heap. Events of one moment happen in the order in which they were planned. */
-import type { Incarnation } from './life.ts'
+import type { Incarnation } from './incarnation.ts'
 
 /** One thing to happen. It may be called off. */
 export class Planned {

@@ -4,7 +4,7 @@ import type { Marker } from '../../src/record/transaction-marker.ts'
 import type { Replica } from '../../src/replica/replica.ts'
 import type { Log } from '../../src/log/log.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
-import type { Incarnation } from './life.ts'
+import type { Incarnation } from './incarnation.ts'
 
 /** One batch in a log. */
 export interface Entry {

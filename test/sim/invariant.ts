@@ -3,11 +3,18 @@ import type { HardState } from '../../src/disk/hard-state-store.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/system-options.ts'
 import type { IsSound } from './invariants/leader-stays.ts'
-import type { DelayedResponse, DelayedEnd, DelayedMessage, HalfDecided, HalfEnd, PutResponse } from './delayed-told.ts'
-import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-told.ts'
+import type {
+  DelayedResponse,
+  DelayedEnd,
+  DelayedMessage,
+  HalfDecided,
+  HalfEnd,
+  PutResponse
+} from './delayed-observations.ts'
+import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-observations.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
-import type { Assigned, Commit, FetchedOffset, Joined } from './group-told.ts'
-import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-told.ts'
+import type { Assigned, Commit, FetchedOffset, Joined } from './group-observations.ts'
+import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-observations.ts'
 
 export type Violate = (name: string, message: string) => void
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { firstSeed } from '../seeds.ts'
 import { mutations } from './mutations/all.ts'
-import { finderOf, search } from './mutations/look.ts'
+import { finderOf, search } from './mutations/detect.ts'
 
 // A busy machine is no failure.
 t.setTimeout(900_000)

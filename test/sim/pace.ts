@@ -1,5 +1,5 @@
 /** Sets the product's limits and intervals as a run's shape says. */
-import { retentionPace } from '../../src/actors/partition/upkeep.ts'
+import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'

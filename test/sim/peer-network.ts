@@ -13,7 +13,7 @@ import type {
   TransportListener
 } from '../../src/net/peers/transport.ts'
 import { Arena } from './arena.ts'
-import type { Incarnation } from './life.ts'
+import type { Incarnation } from './incarnation.ts'
 import type { World } from './world.ts'
 
 /** A connection whose way is cut for so long, or up to twice as long, is given up by who sends. */

@@ -1,6 +1,6 @@
 /** How fast partitions with pending messages live: a run lasts a minute, and has a few hundred messages. */
-import { replayLimits } from '../../src/actors/pending/log-fold.ts'
-import { spaceLimits } from '../../src/actors/pending/room.ts'
+import { replayLimits } from '../../src/actors/pending/log-replay.ts'
+import { spaceLimits } from '../../src/actors/pending/disk-space.ts'
 import { windowLimits } from '../../src/actors/pending/write-window.ts'
 import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'

@@ -12,7 +12,7 @@ import { GroupView, ReplicaView, type Entry, type Moving } from './group-view.ts
 import type { Invariant } from './invariant.ts'
 import { invariants } from './invariants.ts'
 import { plainPromises } from './plain-promises.ts'
-import type { Transaction } from './transaction-told.ts'
+import type { Transaction } from './transaction-observations.ts'
 import { Violation, World } from './world.ts'
 
 class Stage {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { BrokerClock } from './broker-clock.ts'
-import { Incarnation } from './life.ts'
+import { Incarnation } from './incarnation.ts'
 import { fromLoop, settlePromises } from './microtasks.ts'
 import { Violation, World } from './world.ts'
 

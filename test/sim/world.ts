@@ -10,7 +10,7 @@
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { Digest, hashOf } from './digest.ts'
 import { EventQueue, Planned } from './event-queue.ts'
-import type { Incarnation } from './life.ts'
+import type { Incarnation } from './incarnation.ts'
 import { settlePromises } from './microtasks.ts'
 import type { Trace } from './trace.ts'
 

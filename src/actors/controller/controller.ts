@@ -18,7 +18,7 @@ import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../repli
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
 import { Active } from './active/active.ts'
-import { rejection, type ActiveRequest, type Respond } from './answers.ts'
+import { rejection, type ActiveRequest, type Respond } from './replies.ts'
 import type {
   BetweenMessage,
   BrokerBeat,

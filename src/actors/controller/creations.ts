@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ActiveRequest, Respond, PlainReply } from './answers.ts'
+import type { ActiveRequest, Respond, PlainReply } from './replies.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CreateExpired } from './messages.ts'
 

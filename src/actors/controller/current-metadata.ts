@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ActiveRequest, Respond } from './answers.ts'
+import type { ActiveRequest, Respond } from './replies.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'
 
 /** `known`: the replayed state has all that was committed before the question. False: nobody could say what that is. */

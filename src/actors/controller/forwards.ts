@@ -6,7 +6,7 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { rejection, type ActiveRequest, type Respond, type PlainReply } from './answers.ts'
+import { rejection, type ActiveRequest, type Respond, type PlainReply } from './replies.ts'
 import type { Forward, ForwardReply } from './peer-messages.ts'
 
 /** Requests under way to the active controller. */

@@ -1,5 +1,5 @@
 /** How this broker appears to the active controller: that it is there, every second, and what it is like, whenever that is not known. */
-import type { Respond } from './answers.ts'
+import type { Respond } from './replies.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'

@@ -7,7 +7,7 @@ import type { StateMachine } from '../../replica/log-entries.ts'
 import { CommittedOffsets, type SavedTopic } from './committed-offsets.ts'
 import type { GroupAssigned, GroupChanged, GroupEntry } from './group-entry.ts'
 import { memberBytes, noBytes, objectBytes, textBytes } from './member.ts'
-import { StagedOffsets, type SavedStaged } from './pending-offsets.ts'
+import { StagedOffsets, type SavedStaged } from './staged-offsets.ts'
 import { Usage } from './budget.ts'
 
 export class TableGroup {

@@ -16,7 +16,7 @@
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'
-import { type ReplySink, caller, joined, reject, rejectJoin, rejectSync, synced } from './answers.ts'
+import { type ReplySink, caller, joined, reject, rejectJoin, rejectSync, synced } from './replies.ts'
 import type { Usage } from './budget.ts'
 import type { GroupConfig } from './group-config.ts'
 import type { GroupChanged, GroupEntry, SavedMember } from './group-entry.ts'

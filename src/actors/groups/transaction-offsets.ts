@@ -22,7 +22,7 @@ import type {
   TransactionJoined,
   WriteMarkers
 } from '../transactions/messages.ts'
-import { reject } from './answers.ts'
+import { reject } from './replies.ts'
 import type { GroupEntry, OffsetsEnded, OffsetsStaged } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './messages.ts'

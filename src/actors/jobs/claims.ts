@@ -18,7 +18,7 @@ import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from './job-parts.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
-import { OpenRequests } from './unanswered.ts'
+import { OpenRequests } from './open-requests.ts'
 
 const claimsMax = 100_000
 /** Of the bodies in one answer; a larger one comes alone. */

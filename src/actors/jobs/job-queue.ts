@@ -48,7 +48,7 @@ import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
 import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
-import { OpenRequests } from './unanswered.ts'
+import { OpenRequests } from './open-requests.ts'
 
 /** Rows that are put into their tubes in one turn, when this replica begins to lead. */
 const rowsPerTurn = 65_536

@@ -1,7 +1,7 @@
 /** Fetches, and questions about epochs: answered at once, when there is something to read, or when it is certain that this leads. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { ConfirmedRejections } from './confirmed-refusals.ts'
+import type { ConfirmedRejections } from './confirmed-rejections.ts'
 import { FetchWaiters } from './fetch-waiters.ts'
 import type { EpochEnd, Fetch, Unwatch } from './messages.ts'
 import type { Reads } from './reads.ts'

@@ -27,8 +27,8 @@ import { Deliveries, type DeliveriesOptions, type PendingBodiesRead, type Pendin
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { Pending, type PendingOptions } from './pending.ts'
-import { Queries } from './questions.ts'
-import type { PendingSpaceRead } from './room.ts'
+import { Queries } from './queries.ts'
+import type { PendingSpaceRead } from './disk-space.ts'
 import type { PendingRetry } from './row-bodies.ts'
 
 /** Something is left that could not be done before: the wheel did not listen, or there were too many questions for one turn. */

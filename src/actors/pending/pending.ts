@@ -16,12 +16,12 @@ import type { RowMover } from '../../pending/rows.ts'
 import type { PendingStore, RowsWatcher } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { BusyRows } from './busy-rows.ts'
-import { Relocation, type RelocationMessage, type RelocationOptions } from './carry.ts'
+import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
 import { KeptFiles } from './kept-files.ts'
-import { type ReplayMessage, LogReplay } from './log-fold.ts'
+import { type ReplayMessage, LogReplay } from './log-replay.ts'
 import type { PendingReplica } from './ports.ts'
-import { DiskSpace, type DiskSpaceMessage } from './room.ts'
+import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 
 export interface PendingOptions extends RelocationOptions {
   /** Knows on every replica where the first row was put into the log. */

@@ -38,7 +38,7 @@ import { ParticipantSet } from './participants.ts'
 import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
 import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
 import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
-import { Maintenance } from './upkeep.ts'
+import { Maintenance } from './maintenance.ts'
 
 /** Requests wait so long for others of their id. Many clients end a transaction at an error that others repeat. */
 const waitMs = 2000

@@ -8,15 +8,15 @@ import type { ClaimedJob, JobDone, JobsClaimed, JobState } from '../../actors/jo
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
-import { ResponseQueue, type OpenCommand } from './answer-queue.ts'
-import { responses, words, type ResponseText } from './answer-text.ts'
+import { ResponseQueue, type OpenCommand } from './response-queue.ts'
+import { responses, words, type ResponseText } from './response-text.ts'
 import { readCommand, type Command } from './commands.ts'
 import type { JobRequester, JobRequestBody } from './jobs-port.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { yamlTubes } from './stats.ts'
-import { writeResponse, yamlResponse } from './write-answer.ts'
+import { writeResponse, yamlResponse } from './write-response.ts'
 
 /** Commands of one client that may be under way; above it the client's socket is not read. A power of two. */
 const commandsMax = 64

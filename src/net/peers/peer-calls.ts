@@ -8,7 +8,7 @@ import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
-import { RateLimitedLogger } from '../complaints.ts'
+import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import {
   responseBytesMax,
   FrameKey,

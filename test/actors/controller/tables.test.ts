@@ -1,6 +1,6 @@
 /** The tables that a controller keeps in memory alone: who leads, who is there, what was forwarded. */
 import t from 'tap'
-import type { Respond, PlainReply } from '../../../src/actors/controller/answers.ts'
+import type { Respond, PlainReply } from '../../../src/actors/controller/replies.ts'
 import { Forwards } from '../../../src/actors/controller/forwards.ts'
 import { Gossip } from '../../../src/actors/controller/gossip.ts'
 import { LeadersTable, type LeaderReport } from '../../../src/actors/controller/leaders-table.ts'

@@ -1,7 +1,7 @@
 /** Sequences of events that jobs have to survive: leads that end, entries under way, disks that fail. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { spaceLimits } from '../../../src/actors/pending/room.ts'
+import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { Changed, EntryCursor, EntryWriter } from '../../../src/pending/entries.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'
 import { Tubes } from '../../../src/actors/jobs/tubes.ts'

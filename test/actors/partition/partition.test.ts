@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import { JoinCapacity } from '../../../src/actors/partition/join-room.ts'
+import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Partition } from '../../../src/actors/partition/partition.ts'
 import { ReplicaState } from '../../../src/replica/replica-state.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'

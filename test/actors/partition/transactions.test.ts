@@ -1,6 +1,6 @@
 /** Transactions at a partition's leader: whose batches it takes, when it asks their coordinator, and which markers it writes. */
 import t from 'tap'
-import { JoinCapacity } from '../../../src/actors/partition/join-room.ts'
+import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Transactions } from '../../../src/actors/partition/transactions.ts'
 import { hangingPace } from '../../../src/actors/participants/outcomes.ts'
 import type { TransactionJoined } from '../../../src/actors/transactions/messages.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { deliveryLimits } from '../../../src/actors/pending/deliveries.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
-import { spaceLimits } from '../../../src/actors/pending/room.ts'
+import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { windowLimits } from '../../../src/actors/pending/write-window.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'

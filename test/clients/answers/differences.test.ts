@@ -5,7 +5,7 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { differencesOf, merged } from './differences.ts'
 import { flatten, type Run } from './flatten.ts'
 import { knownDifferences } from './known-differences.ts'
-import { probes } from './questions.ts'
+import { probes } from './probes.ts'
 
 const run: Run = {
   words: new Map([['a'.repeat(32), 't']]),

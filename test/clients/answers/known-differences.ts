@@ -1,7 +1,7 @@
 /** The differences from Kafka that are meant: the table in docs/reference/protocol.md. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Probe } from './question.ts'
+import type { Probe } from './probe.ts'
 
 export interface KnownDifference {
   readonly api: string

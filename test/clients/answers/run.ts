@@ -14,11 +14,11 @@ import { parseArgs } from 'node:util'
 import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { startKafka } from '../../../bench/peers/kafka.ts'
 import { startOwnBroker } from '../own-broker.ts'
-import { ProbedBroker } from './asked-broker.ts'
+import { ProbedBroker } from './probed-broker.ts'
 import { type Difference, differencesOf, merged } from './differences.ts'
 import { knownDifferences } from './known-differences.ts'
-import type { Probe } from './question.ts'
-import { probes } from './questions.ts'
+import type { Probe } from './probe.ts'
+import { probes } from './probes.ts'
 
 const { values } = parseArgs({
   options: { api: { type: 'string' }, kafka: { type: 'string' }, broker: { type: 'string' } }

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { until } from '../../until.ts'
-import { Rejection } from '../asked-process.ts'
+import { Rejection } from '../client-process.ts'
 import { type Ability, base64, Connection, type Job, type JobClient } from './connection.ts'
 
 export interface Scene {

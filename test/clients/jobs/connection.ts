@@ -1,5 +1,5 @@
 /** One connection of a beanstalkd client, in a process of its own. A program for each client does what it is told line by line. */
-import { ClientProcess } from '../asked-process.ts'
+import { ClientProcess } from '../client-process.ts'
 
 export interface JobClient {
   readonly name: string

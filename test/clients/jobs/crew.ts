@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout } from 'node:timers/promises'
 import { until } from '../../until.ts'
-import { Rejection } from '../asked-process.ts'
+import { Rejection } from '../client-process.ts'
 import { Connection, type Job, type JobClient } from './connection.ts'
 
 const producers = 2

@@ -1,6 +1,6 @@
 /** Brokers that are links and nothing else, with real sockets on 127.0.0.1, and actors that write down what they are told. */
 import type { Test } from 'tap'
-import { remoteJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replica/link-messages.ts'
 import type { Message } from '../../../src/base/effect.ts'

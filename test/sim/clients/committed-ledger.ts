@@ -5,7 +5,7 @@
 import { check } from '../../cluster/checker.ts'
 import { type History, nameOf, type Poll, producerOf, type Send, valueOf } from '../../cluster/history.ts'
 import type { Invariant } from '../invariant.ts'
-import type { Transaction } from '../transaction-told.ts'
+import type { Transaction } from '../transaction-observations.ts'
 import type { World } from '../world.ts'
 import { Ledger, type LedgerOptions } from './ledger.ts'
 

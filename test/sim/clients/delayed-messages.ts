@@ -1,5 +1,5 @@
 /** All messages that the clients of one topic with delays have made, in the order of their numbers, and which one an offset belongs to. */
-import type { DelayedMessage } from '../delayed-told.ts'
+import type { DelayedMessage } from '../delayed-observations.ts'
 
 export class DelayedMessages {
   readonly all: DelayedMessage[] = []

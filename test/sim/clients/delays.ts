@@ -1,7 +1,7 @@
 /** A topic with delayed and half messages in one cluster, and all its clients. */
 import type { Invariant } from '../invariant.ts'
 import type { DelaysShape } from '../swarm.ts'
-import { DelayedOperator } from './delayed-asker.ts'
+import { DelayedOperator } from './delayed-operator.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 import { DelayedProducer } from './delayed-producer.ts'
 import { DelayedReader } from './delayed-reader.ts'

@@ -1,6 +1,6 @@
 /** Who reads committed messages gets none of a transaction before its commit was asked for, and none at all of one that was aborted. */
 import type { Invariant, Violate } from '../invariant.ts'
-import type { Transaction } from '../transaction-told.ts'
+import type { Transaction } from '../transaction-observations.ts'
 
 export class AbortedNeverRead implements Invariant {
   readonly #violate: Violate

@@ -1,6 +1,6 @@
 /** A message that the broker has taken is read once, or pending, or cancelled; one that was refused is never read. */
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
-import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-told.ts'
+import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 export class DeliveredOnce implements Invariant {

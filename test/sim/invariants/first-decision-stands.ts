@@ -3,7 +3,7 @@
  * that nobody decided is not read either.
  */
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
-import type { HalfDecided, HalfEnd, HalfMessage } from '../delayed-told.ts'
+import type { HalfDecided, HalfEnd, HalfMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 export class FirstDecisionStands implements Invariant {

@@ -1,6 +1,6 @@
 /** An epoch of a producer id belongs to one instance of a producer. */
 import type { Invariant, Violate } from '../invariant.ts'
-import type { IdentityGiven } from '../transaction-told.ts'
+import type { IdentityGiven } from '../transaction-observations.ts'
 
 export class IdentityGivenOnce implements Invariant {
   readonly #violate: Violate

@@ -1,5 +1,5 @@
 /** A job that was taken is there until somebody deletes it, and after that never again; it has a number that no other job ever had. */
-import type { JobDeleted, JobHeld, JobsEnded, JobsStored } from '../job-told.ts'
+import type { JobDeleted, JobHeld, JobsEnded, JobsStored } from '../job-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 interface Known {

@@ -2,7 +2,7 @@
  * While a worker has a job nobody else has it: until it says what becomes of it, or its time is over.
  * The time begins when the reservation is committed.
  */
-import type { JobHeld } from '../job-told.ts'
+import type { JobHeld } from '../job-observations.ts'
 import { Changed } from '../../../src/pending/entries.ts'
 import { RowState } from '../../../src/pending/rows.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

@@ -1,5 +1,5 @@
 /** No partition belongs to two members in one generation of a group, and who has an older generation commits nothing once a newer one was told. */
-import type { Assigned, Commit, Joined } from '../group-told.ts'
+import type { Assigned, Commit, Joined } from '../group-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 export class OneOwnerPerGeneration implements Invariant {

@@ -4,7 +4,7 @@ import { ControlType } from '../../../src/record/control-types.ts'
 import { baseTimestampOf } from '../../../src/record/record-batch.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
-import type { TubePaused } from '../job-told.ts'
+import type { TubePaused } from '../job-observations.ts'
 import { CommittedRows, type Counted } from '../pending-view.ts'
 
 /** The batch gets its timestamp a moment after the pause got its end. */

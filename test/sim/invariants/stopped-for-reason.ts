@@ -1,6 +1,6 @@
 /** A producer goes on as long as no other instance takes its place, and no transaction of it is open for too long. */
 import type { Invariant, Violate } from '../invariant.ts'
-import type { ProducerStopped } from '../transaction-told.ts'
+import type { ProducerStopped } from '../transaction-observations.ts'
 
 export class StoppedForReason implements Invariant {
   readonly #violate: Violate

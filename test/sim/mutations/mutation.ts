@@ -1,6 +1,6 @@
 /** A planted bug: wraps a method of the product while it is planted, and puts the true one back. */
 import type { ScenarioName } from '../scenarios/all.ts'
-import type { ModelTestName } from '../walks/all.ts'
+import type { ModelTestName } from '../models/all.ts'
 
 export type Mutation = {
   readonly name: string

@@ -1,7 +1,7 @@
 /** Messages are delivered too early, twice, or though they were cancelled. */
 import { BusyRows } from '../../../src/actors/pending/busy-rows.ts'
 import { Deliveries } from '../../../src/actors/pending/deliveries.ts'
-import { LogReplay } from '../../../src/actors/pending/log-fold.ts'
+import { LogReplay } from '../../../src/actors/pending/log-replay.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
 import { Log } from '../../../src/log/log.ts'

@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util'
 import { mutationOf, mutations } from './all.ts'
-import { finderOf, check, search, seedsMaxOf } from './look.ts'
+import { finderOf, check, search, seedsMaxOf } from './detect.ts'
 import type { Mutation } from './mutation.ts'
 
 const { values } = parseArgs({

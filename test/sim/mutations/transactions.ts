@@ -1,6 +1,6 @@
 /** Transactions come apart, or their ends go wrong. */
 import { Group } from '../../../src/actors/groups/group.ts'
-import { StagedOffsets } from '../../../src/actors/groups/pending-offsets.ts'
+import { StagedOffsets } from '../../../src/actors/groups/staged-offsets.ts'
 import { Endings } from '../../../src/actors/transactions/endings.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
 import { Joins } from '../../../src/actors/partition/joins.ts'

@@ -1,6 +1,6 @@
 /** All scenarios, by name. */
 import { drills } from './drills.ts'
-import { normalOperation } from './ordinary-life.ts'
+import { normalOperation } from './normal-operation.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 

@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../answers.ts'
+import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
 import type { Candidate } from './assignment.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {

@@ -1,7 +1,7 @@
 /** The state of the cluster for people and their tools, as the active controller sees it. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId } from '../../../base/domain/ids.ts'
-import type { PlainReply } from '../answers.ts'
+import type { PlainReply } from '../replies.ts'
 import { brokerImage, presentLeadership } from '../image.ts'
 import type { LeadersTable } from '../leaders-table.ts'
 import { noNode, type BrokerStatus, type QuorumMember } from '../messages.ts'

@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Respond } from '../answers.ts'
+import type { Respond } from '../replies.ts'
 import type { PartitionResult } from '../messages.ts'
 
 /** Requests that may wait at one time. */

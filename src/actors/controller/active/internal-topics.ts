@@ -13,7 +13,7 @@ import {
   isInternal
 } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
-import { rejectedTopic } from '../answers.ts'
+import { rejectedTopic } from '../replies.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'
 import { chooseReplacement } from './assignment.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'

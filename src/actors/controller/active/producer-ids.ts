@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Respond } from '../answers.ts'
+import type { Respond } from '../replies.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 const blockSize = 1000

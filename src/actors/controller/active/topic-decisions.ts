@@ -4,7 +4,7 @@ import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../base/config/topic-config.ts'
-import { rejectedTopic, zeroId } from '../answers.ts'
+import { rejectedTopic, zeroId } from '../replies.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
 import type {

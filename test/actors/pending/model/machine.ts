@@ -8,9 +8,9 @@ const smallBounds: readonly Change[] = [
   { file: 'entries.ts', find: 'const bytesMin = 4096', replace: 'const bytesMin = 512' },
   { file: 'rows.ts', find: 'const sizeMin = 64', replace: 'const sizeMin = 1' },
   // The disks of the model never fill.
-  { file: 'room.ts', find: 'const validMs = 2000', replace: 'const validMs = Infinity' },
-  { file: 'carry.ts', find: 'const typicalEntryBytes = 56', replace: 'const typicalEntryBytes = 0' },
-  { file: 'log-fold.ts', find: 'unsavedBytesMax: 1 << 20', replace: 'unsavedBytesMax: 0' }
+  { file: 'disk-space.ts', find: 'const validMs = 2000', replace: 'const validMs = Infinity' },
+  { file: 'relocation.ts', find: 'const typicalEntryBytes = 56', replace: 'const typicalEntryBytes = 0' },
+  { file: 'log-replay.ts', find: 'unsavedBytesMax: 1 << 20', replace: 'unsavedBytesMax: 0' }
 ]
 
 /** The model sees the private state of these alone. */

@@ -1,6 +1,6 @@
 /** Every way that a few pending messages can go: see model.ts. `npm run pending:model` goes further. */
 import t from 'tap'
-import { mutants } from './bugs.ts'
+import { mutants } from './mutants.ts'
 import { loadPending } from './machine.ts'
 import { explore, type Outcome } from './model.ts'
 import { scenarios } from './scenarios.ts'

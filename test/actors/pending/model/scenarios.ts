@@ -60,7 +60,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'a transaction and files of rows': {
     changes: [
       {
-        file: 'log-fold.ts',
+        file: 'log-replay.ts',
         find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },
@@ -108,7 +108,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'files of rows': {
     changes: [
       {
-        file: 'log-fold.ts',
+        file: 'log-replay.ts',
         find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },

@@ -1,7 +1,7 @@
 /** Random walks of parts of a broker. WALK=log SEED=42 runs one and shows what it says. */
 import t from 'tap'
 import { testSeeds } from '../seeds.ts'
-import { type ModelTestName, modelTests } from './walks/all.ts'
+import { type ModelTestName, modelTests } from './models/all.ts'
 
 // A busy machine is no failure.
 t.setTimeout(400_000)

@@ -1,6 +1,6 @@
 /** A reader of committed messages that stays with a leader sees its stable end rise only. */
 import type { Invariant, Violate } from '../invariant.ts'
-import type { LastStableOffsetSeen } from '../transaction-told.ts'
+import type { LastStableOffsetSeen } from '../transaction-observations.ts'
 
 export class LastStableOffsetNeverFalls implements Invariant {
   readonly #violate: Violate

@@ -5,18 +5,8 @@
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
-import {
-  type Requested,
-  bytes,
-  type Facts,
-  forever,
-  nowhere,
-  of,
-  type Probe,
-  timeoutMs,
-  unknownId
-} from './question.ts'
-import { transactionProbes } from './transaction-questions.ts'
+import { type Requested, bytes, type Facts, forever, nowhere, of, type Probe, timeoutMs, unknownId } from './probe.ts'
+import { transactionProbes } from './transaction-probes.ts'
 
 const group = ({ topic, version }: Facts): string => `${topic}-group-${version}`
 const member = (facts: Facts): string => facts.kept.get(group(facts)) ?? 'nobody'

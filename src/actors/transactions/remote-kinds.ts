@@ -1,7 +1,7 @@
 /** What participants and coordinators of transactions on different brokers may ask each other, field by field: none of it is believed before it was looked at. */
 import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/encoding/guards.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
-import { remoteKind } from '../../replica/foreign-kind.ts'
+import { remoteKind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import type {
   FindOutcome,

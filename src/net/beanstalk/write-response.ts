@@ -2,7 +2,7 @@
 import type { JobDone, JobFound, JobsKicked, JobsPut, TubesListed } from '../../actors/jobs/messages.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
-import { responses, words, type ResponseText } from './answer-text.ts'
+import { responses, words, type ResponseText } from './response-text.ts'
 import type { Command } from './commands.ts'
 import type { ClientHost } from './client-host.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'

@@ -1,7 +1,7 @@
 /** Looks for a planted bug with the walk or the scenario that it names. */
 import { runSeed } from '../run-seed.ts'
 import { scenarios } from '../scenarios/all.ts'
-import { modelTests } from '../walks/all.ts'
+import { modelTests } from '../models/all.ts'
 import { Violation } from '../world.ts'
 import type { Mutation } from './mutation.ts'
 

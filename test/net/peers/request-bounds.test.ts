@@ -1,10 +1,10 @@
 /** How much the two ends of questions between brokers remember, without a network. */
 import t from 'tap'
-import { remoteJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
+import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/domain/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { RemoteRequests, remoteRequestsMax, incarnationsMax } from '../../../src/net/peers/foreign-questions.ts'
-import { OutgoingRequests, outgoingRequestsMax } from '../../../src/net/peers/open-questions.ts'
+import { RemoteRequests, remoteRequestsMax, incarnationsMax } from '../../../src/net/peers/remote-requests.ts'
+import { OutgoingRequests, outgoingRequestsMax } from '../../../src/net/peers/outgoing-requests.ts'
 import { type RemoteMessage, waitMsMax } from '../../../src/net/peers/partition-frames.ts'
 import type { AskPartition, PartitionReply } from '../../../src/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'

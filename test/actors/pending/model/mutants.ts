@@ -65,7 +65,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'a cut log leaves its rows': {
     changes: change(
-      'log-fold.ts',
+      'log-replay.ts',
       'if (end >= store.end && firstOffset <= store.end) return false',
       'if (end >= 0) return false'
     ),
@@ -97,7 +97,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'a half message is decided twice': {
     changes: change(
-      'questions.ts',
+      'queries.ts',
       'if (this.#busy.has(row)) {',
       "if (this.#busy.has(row) && action !== 'roll-back') {"
     ),
@@ -152,7 +152,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /the other one is not/
   },
   'messages of an open transaction are carried': {
-    changes: change('carry.ts', 'state === RowState.open || ', ''),
+    changes: change('relocation.ts', 'state === RowState.open || ', ''),
     scenario: 'deleted records of a transaction',
     found: /is open, and there is another entry about it/
   },

@@ -11,7 +11,7 @@ import {
   optional
 } from '../../base/encoding/guards.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
-import { remoteKind as kind } from '../../replica/foreign-kind.ts'
+import { remoteKind as kind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import { idempotencyKeyBytesMax, ttrMsMax } from './messages.ts'
 import type {

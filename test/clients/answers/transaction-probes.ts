@@ -2,7 +2,7 @@
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
-import { type Facts, nowhere, of, type Probe, timeoutMs } from './question.ts'
+import { type Facts, nowhere, of, type Probe, timeoutMs } from './probe.ts'
 
 interface Identity {
   readonly producerId: number

@@ -10,7 +10,7 @@
  */
 import type { Rows } from '../../pending/rows.ts'
 import type { PendingLog } from './ports.ts'
-import type { DiskSpace } from './room.ts'
+import type { DiskSpace } from './disk-space.ts'
 
 /** Dead bytes that may stay besides as many as there are living ones: so much, and at most so many segments. */
 const slackBytesMax = 32 << 20

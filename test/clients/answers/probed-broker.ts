@@ -10,7 +10,7 @@ import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { RawClient } from '../../broker/raw-client.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { flatten } from './flatten.ts'
-import { forever, type Probe } from './question.ts'
+import { forever, type Probe } from './probe.ts'
 
 const responseTimeoutMsMax = 20_000
 /** Records of the topic bear these times, a millisecond apart for each batch. */

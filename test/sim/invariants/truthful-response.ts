@@ -3,7 +3,7 @@
  * later is told the same.
  */
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
-import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-told.ts'
+import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 interface Ended {

@@ -1,6 +1,6 @@
 /** The commands of one client that are not answered, in their order. Answers may come in another one; they leave in this. */
 import type { Command } from './commands.ts'
-import { ResponseText } from './answer-text.ts'
+import { ResponseText } from './response-text.ts'
 import type { Reservation } from './reservations.ts'
 
 /** What is known of a command that the leader was asked for. Each of these is used again and again. */

@@ -1,14 +1,14 @@
 /** Random walks of one part of a broker: they reach in milliseconds what whole brokers come to once in thousands of seeds. */
-import { runAbortedFilesModel } from './aborted-files-walk.ts'
-import { runCoordinatorModel } from './coordinator-walk.ts'
-import { runDeletionsModel } from './deletions-walk.ts'
-import { runGroupModel } from './group-walk.ts'
-import { runJoinsModel } from './joins-walk.ts'
-import { runLogModel } from './log-walk.ts'
-import { runProducersModel } from './producers-walk.ts'
-import { runReplicasModel } from './replicas-walk.ts'
-import { runTransactionsModel } from './transactions-walk.ts'
-import { runVotesModel } from './votes-walk.ts'
+import { runAbortedFilesModel } from './aborted-files-model.ts'
+import { runCoordinatorModel } from './coordinator-model.ts'
+import { runDeletionsModel } from './deletions-model.ts'
+import { runGroupModel } from './group-model.ts'
+import { runJoinsModel } from './joins-model.ts'
+import { runLogModel } from './log-model.ts'
+import { runProducersModel } from './producers-model.ts'
+import { runReplicasModel } from './replicas-model.ts'
+import { runTransactionsModel } from './transactions-model.ts'
+import { runVotesModel } from './votes-model.ts'
 
 /** Each says what is wrong, and the last deeds before it; undefined: nothing. */
 export const modelTests = {
