@@ -39,7 +39,7 @@ const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']
 /** All that a protocol may import of src/runtime. None of it can send a message: that takes the gateway. */
 const runtimeForProtocols = [
   'Reply',
-  'Question',
+  'RequestBody',
   'Undeliverable',
   'undeliverable',
   'TimerId',

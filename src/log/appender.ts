@@ -3,9 +3,9 @@
  * groups, and then read from here until the block is needed elsewhere.
  *
  * ```
- *   first                 pending                      last
+ *   first                 unwritten                    last
  *   [ written, readable ] [ written | not yet written ][ not yet … ]
- *                                   ^pendingAt
+ *                                   ^unwrittenAt
  *     a group = everything not yet written that belongs to one segment, as far as a group goes
  * ```
  * A small batch lies in one block, so that it can be read as one piece; a larger one is spread over as many as it needs, its

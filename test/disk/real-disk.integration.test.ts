@@ -269,8 +269,8 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
     const source = `
       const { DataDirectory } = await import(${JSON.stringify(import.meta.resolve('../../src/disk/data-directory.ts'))})
       const { RealDisk } = await import(${JSON.stringify(import.meta.resolve('../../src/disk/disk.ts'))})
-      const { cryptoChance } = await import(${JSON.stringify(import.meta.resolve('../../src/base/prng.ts'))})
-      await DataDirectory.open({ path: ${JSON.stringify(one)}, disk: new RealDisk(), chance: cryptoChance, lock: true })
+      const { cryptoRandom } = await import(${JSON.stringify(import.meta.resolve('../../src/base/prng.ts'))})
+      await DataDirectory.open({ path: ${JSON.stringify(one)}, disk: new RealDisk(), random: cryptoRandom, lock: true })
       console.log('locked')
       setInterval(() => {}, 1000)`
     const child = spawn(process.execPath, ['--input-type=module', '-e', source], {

@@ -445,7 +445,7 @@ t.test('pending messages that are written again for nothing', async t => {
     (_, i) => hidden(i + 1, ControlType.relocated, entries => entries.relocated(0, columns, 0))
   )
   const { stage } = committed([hidden(0, ControlType.put, entries => entries.put(0, columns, 0)), ...relocated])
-  t.same(stage.said, ['CarryEnds'])
+  t.same(stage.said, ['RelocationEnds'])
 })
 
 t.test('OneOfEachId', async t => {

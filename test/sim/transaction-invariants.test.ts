@@ -73,7 +73,7 @@ t.test('a stable end that falls', async t => {
   }
   const stage = new Stage()
   t.same(stage.tell(seen(1, 5), seen(1, 6), seen(2, 3)), [], 'another leader may know less')
-  t.same(stage.tell(seen(2, 2)), ['StableEndNeverFalls'])
+  t.same(stage.tell(seen(2, 2)), ['LastStableOffsetNeverFalls'])
 })
 
 interface Written {

@@ -3,7 +3,7 @@
  * This class is the partition's interface to both, and has what they share: replay, leadership, and disk space.
  *
  * ```
- *  every replica   log -> LogFold -> PendingStore -> set, ended
+ *  every replica   log -> LogReplay -> PendingStore -> set, ended
  *  the leader      elected -> established, log replayed -> begin -> progress ... -> deposed or log truncated -> stop
  * ```
  * A leader writes to its rows only when it is established and has replayed the log as of its election. So it never

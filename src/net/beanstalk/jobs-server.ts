@@ -2,7 +2,7 @@
  * The clients of one thread that speak beanstalkd's protocol.
  *
  * ```
- *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask ... answered -> AnswerQueue (order) -> flush at turn end
+ *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask ... onReply -> ResponseQueue (order) -> flush at turn end
  * ```
  */
 import type { Logger } from '../../base/logging/logger.ts'

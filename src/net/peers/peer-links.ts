@@ -5,7 +5,7 @@
  * ```
  *  raft-out, controller-out --> Outgoing (one for each peer) --> SendQueue --turn end--> connection     (to one thread of the peer)
  *  raft-in to the group's actor, controller-in  <-- frame <-- Incoming (one for each thread of each peer) <-- connection
- *  ask-partition --> OpenQuestions --> ask ...      ForeignQuestions <-- ask, to the group's actor; its reply --> answer
+ *  ask-partition --> OutgoingRequests --> request ...  RemoteRequests <-- request, to the group's actor; its reply --> response
  *  peer-status to all groups, member-status     <-- Peers, Liveness <-- answers to beats                (thread 0 only)
  * ```
  * Connections go one way: an answer travels over the other side's own. So a message between two groups' actors goes from any

@@ -16,7 +16,7 @@ export class LastStableOffsetNeverFalls implements Invariant {
     const before = this.#seen.get(key)
     if (before?.term === term && lastStableOffset < before.lastStableOffset) {
       this.#violate(
-        'StableEndNeverFalls',
+        'LastStableOffsetNeverFalls',
         `${reader} was told of stable end ${lastStableOffset} of ${place} in term ${term}, after ${before.lastStableOffset}`
       )
     }

@@ -29,7 +29,7 @@ export class RelocationEnds implements Invariant {
     }
     if (sums.relocated > sums.others) {
       this.#violate(
-        'CarryEnds',
+        'RelocationEnds',
         `${group.name}: ${sums.relocated} bytes of pending messages were written again, and ${sums.others} bytes are all that was appended`
       )
     }

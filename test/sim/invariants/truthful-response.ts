@@ -25,16 +25,16 @@ export class TruthfulResponse implements Invariant {
     const before = this.#ended.get(message)
     if (state === PendingStatus.unknown) {
       if (!mayBeForgotten && message.isDelayed && message.storedMs < sentMs) {
-        this.#violate('TruthfulAnswer', `${named} is said to be unknown`)
+        this.#violate('TruthfulResponse', `${named} is said to be unknown`)
       }
     } else if (state === PendingStatus.waiting) {
       if (before !== undefined && before.knownMs < sentMs) {
-        this.#violate('TruthfulAnswer', `${named} is said to wait, and had ended with state ${before.state} before`)
+        this.#violate('TruthfulResponse', `${named} is said to wait, and had ended with state ${before.state} before`)
       }
     } else if (before === undefined) this.#ended.set(message, { state, knownMs: respondedMs })
     else if (before.state !== state) {
       this.#violate(
-        'TruthfulAnswer',
+        'TruthfulResponse',
         `${named} is said to have ended with state ${state}, and with ${before.state} before`
       )
     }
@@ -45,13 +45,13 @@ export class TruthfulResponse implements Invariant {
     if (ended === undefined) return
     const named = `${message.place}: message ${message.number}, stored at offset ${message.offset},`
     if (isListed) {
-      this.#violate('TruthfulAnswer', `${named} is pending, and was said to have ended with state ${ended.state}`)
+      this.#violate('TruthfulResponse', `${named} is pending, and was said to have ended with state ${ended.state}`)
     }
     if (ended.state === PendingStatus.cancelled && reads > 0) {
-      this.#violate('TruthfulAnswer', `${named} was said to be cancelled, and was delivered`)
+      this.#violate('TruthfulResponse', `${named} was said to be cancelled, and was delivered`)
     }
     if (ended.state === PendingStatus.delivered && reads === 0 && !mayBeExpired) {
-      this.#violate('TruthfulAnswer', `${named} was said to be delivered, and nobody can read it`)
+      this.#violate('TruthfulResponse', `${named} was said to be delivered, and nobody can read it`)
     }
   }
 }
