@@ -1,6 +1,6 @@
 /**
- * What goes on with discovery while the broker runs, on the main thread: with etcd, its own address is kept there and those of others
- * are learnt; a list needs nothing more.
+ * The part of discovery that runs on the main thread for as long as the broker does. With etcd, it keeps this broker's
+ * address registered and learns the addresses of the others. With a static list there is nothing to do.
  */
 import type { HostPort, PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -9,9 +9,9 @@ import type { DiscoveryMetrics } from './etcd-registration.ts'
 import { clusterRecordOf, type Membership } from './membership.ts'
 
 export interface Discovery {
-  /** Where other members may be found: what was known at the start, and in etcd's words where it knows better. */
+  /** Returns the addresses of the other members: those known at startup, overridden by newer ones from etcd. */
   peers(): readonly PeerAddress[]
-  /** At most some seconds; what was registered is taken back. */
+  /** Removes this broker's registration. Takes a few seconds at most. */
   close(): Promise<void>
 }
 
@@ -22,11 +22,11 @@ export interface DiscoveryOptions {
   >
   readonly membership: Membership
   readonly directoryId: string
-  /** Where others find this broker. */
+  /** The address at which other brokers reach this one. */
   readonly address: HostPort
   readonly logger: Logger
   readonly metrics: DiscoveryMetrics
-  /** Told of other members' addresses when etcd has news of them. */
+  /** Called with the addresses of the other members when they change in etcd. */
   readonly onPeers?: (peers: readonly PeerAddress[]) => void
 }
 
@@ -53,7 +53,7 @@ export async function openDiscovery (options: DiscoveryOptions): Promise<Discove
   }
 }
 
-/** One address for each member: the later list's, where both have one. */
+/** Returns one address per member. If both lists have one, `now` wins. */
 function newestOf (before: readonly PeerAddress[], now: readonly PeerAddress[]): PeerAddress[] {
   const byMember = new Map([...before, ...now].map(peer => [peer.member, peer]))
   return [...byMember.values()].sort((a, b) => a.member - b.member)

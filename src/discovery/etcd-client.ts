@@ -1,39 +1,40 @@
 /**
- * The few calls that discovery makes to etcd, through the JSON gateway of its v3 API: keys and values in base64, 64-bit numbers as
- * text, every call a POST. With newcomer's and members' loops the only file that knows etcd; see docs/internals/decisions/0011-discovery.md.
+ * A minimal etcd client for discovery. It uses the JSON gateway of the v3 API: keys and values are base64, 64-bit
+ * numbers are strings, and every call is a POST. Only this file, etcd-cluster.ts and etcd-registration.ts depend on how
+ * etcd works; see docs/internals/decisions/0011-discovery.md.
  *
- * Several endpoints are one etcd: a call goes to the one that answered last, and on to the next when that is silent or has no
- * quorum. A call that failed may still have been done; every caller can make its call again.
+ * All endpoints belong to one etcd cluster. A call goes to the endpoint that responded last, and moves to the next if
+ * that one is unreachable or has no quorum. A failed call may still have taken effect, so every call is safe to retry.
  */
 import http from 'node:http'
 import { parseAddress, type HostPort } from '../base/address.ts'
 
 const responseBytesMax = 4 * 1024 * 1024
-/** More brokers than any cluster has. */
+/** The limit on listed keys, which exceeds the size of any cluster. */
 const keysMax = 10_000
 
-/** Names a lease; 64 bits, so it stays text. */
+/** A lease id. It has 64 bits, so it is kept as a string. */
 export type Lease = string
 
 export interface EtcdPort {
-  /** Writes the key unless it is there; returns the value that is there afterwards. */
+  /** Writes the key unless it exists, and returns the value that it has afterwards. */
   putOnce(key: string, value: string): Promise<string>
-  /** `lease`: the key goes with it. Returns false: there is no such lease any more. */
+  /** Writes a key that is deleted when `lease` ends. Returns false if the lease no longer exists. */
   put(key: string, value: string, lease: Lease): Promise<boolean>
-  /** Values by key. */
+  /** Returns the keys that start with `prefix`, with their values. */
   list(prefix: string): Promise<ReadonlyMap<string, string>>
   grant(seconds: number): Promise<Lease>
-  /** Returns false: the lease has ended, and its keys are gone. */
+  /** Renews a lease. Returns false if it has expired, in which case its keys are gone. */
   keepAlive(lease: Lease): Promise<boolean>
   revoke(lease: Lease): Promise<void>
-  /** Ends the calls that are under way. */
+  /** Aborts the calls in flight. */
   close(): void
 }
 
-/** No endpoint of etcd answered as it should: the message says which one how. */
+/** A call to etcd has failed. The message gives the reason for each endpoint. */
 export class EtcdError extends Error {
   override name = 'EtcdError'
-  /** gRPC's, of the last endpoint; 0: none answered. */
+  /** The gRPC status code of the response, or 0 if there was none or all endpoints failed. */
   readonly code: number
   constructor (message: string, code: number) {
     super(message)
@@ -42,7 +43,7 @@ export class EtcdError extends Error {
 }
 
 const notFound = 5
-/** What every endpoint of one etcd would say alike: asking the next one would change nothing. */
+/** The status codes that every endpoint would return alike, so that trying the next one is pointless. */
 const definite: ReadonlySet<number> = new Set([notFound])
 
 type Json = Readonly<Record<string, unknown>>
@@ -53,7 +54,7 @@ export class EtcdClient implements EtcdPort {
   readonly #closing = new AbortController()
   #next = 0
 
-  /** @param timeoutMs  for each endpoint that is tried */
+  /** @param timeoutMs  the timeout for each endpoint that is tried */
   constructor (endpoints: readonly string[], timeoutMs: number) {
     this.#endpoints = endpoints
     this.#timeoutMs = timeoutMs
@@ -89,7 +90,7 @@ export class EtcdClient implements EtcdPort {
   }
 
   async keepAlive (lease: Lease): Promise<boolean> {
-    // A stream of one answer. Of a lease that is gone it has no time to live.
+    // The response is a stream with one message, which has no TTL if the lease has expired.
     const { result } = await this.#call('lease/keepalive', { ID: lease })
     return Number(object(result).TTL ?? 0) > 0
   }
@@ -144,7 +145,7 @@ interface HttpResponse {
   readonly text: string
 }
 
-/** A connection of its own for each call: they are seconds apart. */
+/** Sends a POST on a new connection. Calls are seconds apart, so connections are not reused. */
 function post (
   to: HostPort,
   path: string,
@@ -168,7 +169,7 @@ function post (
       else reject(error)
     }
     request.once('error', fail)
-    // Without this neither an answer nor an error would ever come.
+    // Without this handler, an upgrade would produce neither a response nor an error.
     request.once('upgrade', ({ statusCode = 0 }, socket) => {
       socket.destroy()
       resolve({ status: statusCode, text: '' })
@@ -196,8 +197,9 @@ function readResponse ({ status, text }: HttpResponse): Json {
     throw new Error(`no etcd 3.4 or newer: HTTP ${status}`)
   }
   if (status === 200 && response.error === undefined) return response
-  // A stream has an object in `error`: etcd 3.4 and 3.5 name the code `grpc_code` there, 3.6 `code`. Any other call has code and message in
-  // the answer itself; up to 3.5 they stand beside the message as text in `error`, 3.6 has no `error`.
+  // A streaming call has an object in `error`, whose code is `grpc_code` in etcd 3.4 and 3.5, and `code` in 3.6. Other
+  // calls have the code and message at the top level. Up to 3.5 they also repeat the message as a string in `error`,
+  // which 3.6 omits.
   const error = typeof response.error === 'object' ? object(response.error) : response
   throw new EtcdError(
     String(error.message ?? error.error ?? `HTTP ${status}`),
@@ -214,9 +216,9 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64')
 const fromBase64 = (value: unknown): string => typeof value === 'string' ? Buffer.from(value, 'base64').toString() : ''
 const object = (value: unknown): Json => typeof value === 'object' && value !== null ? value as Json : {}
 const array = (value: unknown): Json[] => Array.isArray(value) ? value.map(object) : []
-/** Empty fields are left out of the answer. */
+/** Decodes the keys and values of a range response. etcd omits empty fields. */
 const keyValues = (range: Json): Map<string, string> =>
   new Map(array(range.kvs).map(({ key, value }) => [fromBase64(key), fromBase64(value)]))
-/** The first key that does not begin with `prefix`, which ends with a slash. */
+/** Returns the first key after all keys that start with `prefix`, which must end with a slash. */
 const after = (prefix: string): string =>
   prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)

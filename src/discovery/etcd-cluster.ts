@@ -1,12 +1,13 @@
 /**
- * What a cluster has written down in etcd, and how a fresh broker comes into it by that.
+ * The keys that a cluster stores in etcd, and how a new broker uses them to join.
  *
  * ```
- * /ringmq/NAME/cluster                 who founded it, and its id: written once, never changed
- * /ringmq/NAME/brokers/DIRECTORY-ID    where a member is; goes with the member's lease
+ * /ringmq/NAME/cluster                 the cluster's id and founder; written once, never changed
+ * /ringmq/NAME/brokers/DIRECTORY-ID    a member's address; deleted when the member's lease ends
  * ```
- * Who writes the first key founds the cluster: etcd lets one do so. The key names the founder's data folder, so a founder that
- * was killed before it could note what it won finds itself there, and one whose disk was erased finds somebody else.
+ * The broker that writes the first key founds the cluster, and etcd lets only one succeed. The key names the founder's
+ * data folder. So a founder that was killed before it could save the result recognizes itself, and a founder whose disk
+ * was erased does not.
  */
 import { formatAddress, type HostPort } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
@@ -21,7 +22,7 @@ const idPattern = /^[\w-]{1,64}$/
 
 export interface ClusterRecord extends HostPort {
   readonly clusterId: string
-  /** Of the founder. */
+  /** The founder's `node_id`. The remaining fields also describe the founder. */
   readonly nodeName: string
   readonly directoryId: string
 }
@@ -36,14 +37,17 @@ export class EtcdCluster {
   readonly #clusterKey: string
   readonly #brokersPrefix: string
 
-  /** @param name  `cluster_name` */
+  /** @param name  the setting `cluster_name` */
   constructor (etcd: EtcdPort, name: string) {
     this.#etcd = etcd
     this.#clusterKey = `/ringmq/${name}/cluster`
     this.#brokersPrefix = `/ringmq/${name}/brokers/`
   }
 
-  /** Founds the cluster, unless it is; returns what was written, now or long ago. @throws EtcdError */
+  /**
+   * Founds the cluster unless it exists, and returns the stored record.
+   * @throws EtcdError
+   */
   async found ({ clusterId, nodeName, directoryId, host, port }: ClusterRecord): Promise<ClusterRecord> {
     const text = await this.#etcd.putOnce(
       this.#clusterKey,
@@ -58,7 +62,10 @@ export class EtcdCluster {
     return record
   }
 
-  /** Members that are there, or were a moment ago. @throws EtcdError */
+  /**
+   * Returns the members whose leases have not expired.
+   * @throws EtcdError
+   */
   async brokers (): Promise<BrokerRecord[]> {
     const texts = [...(await this.#etcd.list(this.#brokersPrefix)).values()]
     return texts.map(readRecord).filter((record): record is BrokerRecord =>
@@ -70,7 +77,10 @@ export class EtcdCluster {
     return await this.#etcd.grant(seconds)
   }
 
-  /** Writes where this broker is. Returns false: the lease has ended. @throws EtcdError */
+  /**
+   * Writes this broker's address. Returns false if the lease has expired.
+   * @throws EtcdError
+   */
   async register (record: BrokerRecord, lease: Lease): Promise<boolean> {
     return await this.#etcd.put(
       this.#brokersPrefix + record.directoryId,
@@ -87,13 +97,13 @@ export class EtcdCluster {
     await this.#etcd.revoke(lease)
   }
 
-  /** Ends the calls that are under way. */
+  /** Aborts the calls in flight. */
   close (): void {
     this.#etcd.close()
   }
 }
 
-/** What anybody may have written there; undefined: not a record of ours. */
+/** Parses a value, which any etcd client may have written. Returns undefined if it is not a valid record. */
 function readRecord (text: string): ClusterRecord & Partial<BrokerRecord> | undefined {
   try {
     const record = JSON.parse(text) as Partial<BrokerRecord>
@@ -107,11 +117,11 @@ function readRecord (text: string): ClusterRecord & Partial<BrokerRecord> | unde
 }
 
 /**
- * The way of a fresh broker into the cluster that etcd knows, or to be its founder. As long as etcd is silent, or nobody there can
- * register it, it waits.
+ * Makes a new broker join the cluster that is recorded in etcd, or found it. Keeps retrying while etcd is unreachable
+ * or no member can register the broker.
  *
- * @param clusterId  for a cluster that is not founded yet
- * @throws DiscoveryError  waiting would not help
+ * @param clusterId  the id to use if this broker founds the cluster
+ * @throws DiscoveryError  if retrying would not help
  */
 export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clusterId: string): Promise<Joined> {
   const { nodeName, directoryId, address, waiting, logger } = newcomer
@@ -148,7 +158,7 @@ export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clus
   }
 }
 
-/** Those that say they are there, and the founder, who may have had no time to say so. */
+/** Returns the addresses of the registered members, and of the founder, which may not have registered yet. */
 async function membersToAsk (record: ClusterRecord, cluster: EtcdCluster, directoryId: string): Promise<HostPort[]> {
   const there = (await cluster.brokers()).filter(broker =>
     broker.clusterId === record.clusterId && broker.directoryId !== directoryId
@@ -157,7 +167,9 @@ async function membersToAsk (record: ClusterRecord, cluster: EtcdCluster, direct
   return (founderIsThere ? there : [...there, record]).map(({ host, port }) => ({ host, port }))
 }
 
-/** What the member at this address knows of its cluster; in words why it is of no use. */
+/**
+ * Returns the `discover` response of the member at this address, or the reason why the broker cannot join through it.
+ */
 async function discover (
   { calls, timeoutMs, waiting }: Newcomer,
   clusterId: string,

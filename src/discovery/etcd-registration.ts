@@ -1,6 +1,7 @@
 /**
- * Keeps a member findable in etcd for as long as it runs: its address under a lease, kept alive, written anew when it was lost. And
- * learns from there where others are. Nothing else needs etcd: while it is down the cluster works, and nobody can join.
+ * Keeps a running member's address in etcd under a lease, renews the lease, and writes the address again if it was
+ * lost. It also reads the addresses of the other members. Nothing else needs etcd: while etcd is down the cluster keeps
+ * working, but no broker can join.
  */
 import { setTimeout as sleepFor } from 'node:timers/promises'
 import { formatAddress, type PeerAddress } from '../base/address.ts'
@@ -9,30 +10,30 @@ import type { BrokerRecord, ClusterRecord, EtcdCluster } from './etcd-cluster.ts
 import type { Lease } from './etcd-client.ts'
 import { within } from './waiting.ts'
 
-/** After this long without a word of a broker, etcd forgets its address. */
+/** etcd deletes a broker's address if its lease is not renewed for this long. */
 const leaseSeconds = 15
 const roundMs = 5000
 
 export interface DiscoveryMetrics {
-  /** Whether others can find this broker. */
+  /** Reports whether this broker's address is registered in etcd. */
   registered(yes: boolean): void
-  /** A round that etcd did not answer. */
+  /** Counts a round in which a call to etcd failed. */
   failed(): void
 }
 
 export interface RegistrationOptions {
   readonly cluster: EtcdCluster
   readonly self: BrokerRecord
-  /** Who founded the cluster: for an etcd that has lost its data. */
+  /** The cluster's record, which is written again if etcd has lost its data. */
   readonly founder: ClusterRecord
   readonly logger: Logger
   readonly metrics: DiscoveryMetrics
-  /** For tests: how long a round lasts. */
+  /** The interval between rounds, for tests. */
   readonly roundMs?: number
   readonly leaseSeconds?: number
-  /** At the end the lease is given back, which may take this long. */
+  /** How long `close` waits for the current round, and then for the lease to be revoked. */
   readonly closeMs?: number
-  /** Told of other members' addresses when they have changed. */
+  /** Called with the addresses of the other members when they change. */
   readonly onPeers?: (peers: readonly PeerAddress[]) => void
 }
 
@@ -44,7 +45,7 @@ export class EtcdRegistration {
   /** The lease that the address was written under. */
   #written: Lease | undefined
   #peers: readonly PeerAddress[] = []
-  /** undefined: etcd has not been asked yet. */
+  /** Whether the last round succeeded. Undefined before the first round has ended. */
   #reachable: boolean | undefined
   #isOtherCluster = false
 
@@ -53,12 +54,12 @@ export class EtcdRegistration {
     this.#ended = this.#run()
   }
 
-  /** Other members that etcd knows of; the last ones it knew while it is down. */
+  /** The other members in etcd. While etcd is down, this is the last known list. */
   get peers (): readonly PeerAddress[] {
     return this.#peers
   }
 
-  /** Takes the address back, if etcd is there; if it is silent, that ends by itself. */
+  /** Revokes the lease if etcd is reachable. Otherwise the lease expires by itself. */
   async close (): Promise<void> {
     const { cluster, metrics, closeMs = 1000 } = this.#options
     this.#stop.abort()
@@ -82,8 +83,9 @@ export class EtcdRegistration {
       await this.#checkCluster()
       const lease = await this.#renew()
       const brokers = await cluster.brokers()
-      // It may also have been deleted by hand. An unchanged record is not written: etcd keeps every version. But one that an earlier life of this
-      // broker left hangs on that one's lease, and would end with it.
+      // The record may have been deleted by hand. An unchanged record is not rewritten, because etcd keeps every
+      // version. But a record from an earlier run of this broker is attached to the old lease, and would expire with
+      // it.
       const isThere = this.#written === lease && brokers.some(broker => sameRecord(broker, self))
       if (!isThere && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
       this.#written = lease
@@ -106,12 +108,12 @@ export class EtcdRegistration {
     }
   }
 
-  /** An etcd that has lost its data is told again, or the next fresh broker would found another cluster. */
+  /** Restores the cluster's record if etcd has lost it. Otherwise the next new broker would found another cluster. */
   async #checkCluster (): Promise<void> {
     const { cluster, self, founder, logger } = this.#options
     const { clusterId } = await cluster.found(founder)
     const isOtherCluster = clusterId !== self.clusterId
-    // Running on is right: what is here was acknowledged. The next start refuses.
+    // Keep running, because this broker holds acknowledged data. Its next start will fail.
     if (isOtherCluster && !this.#isOtherCluster) {
       logger.error(
         { cluster: self.clusterId, inEtcd: clusterId },

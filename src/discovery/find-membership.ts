@@ -1,14 +1,15 @@
 /**
- * How a broker gets its place before it starts anything else: between locking its folder and starting its actors.
+ * Determines a broker's cluster and ids at startup, after it has locked its data folder and before it starts its
+ * actors.
  *
- * | the folder belongs to | and `discovery` says | it is |
+ * | the folder belongs to | `discovery` is set to | the broker becomes |
  * |---|---|---|
- * | nobody | nothing (`memory`, no endpoints), no `raft_addr` | a cluster of one: node 1, member 1 |
- * | a cluster | anything | what the folder says; another cluster at the endpoints stops it |
- * | nobody | a list of brokers | one of its founders, or a new member: listed-brokers.ts |
- * | nobody | etcd | the founder, or a new member: etcd-cluster.ts |
+ * | no cluster | nothing (`memory`, no endpoints), no `raft_addr` | a cluster of one: node 1, member 1 |
+ * | a cluster | anything | the member saved in the folder; it stops if the endpoints belong to another cluster |
+ * | no cluster | a list of brokers | a founder or a new member: listed-brokers.ts |
+ * | no cluster | etcd | the founder or a new member: etcd-cluster.ts |
  *
- * Whatever comes of it is on disk before this returns.
+ * The result is on disk before `findMembership` returns.
  */
 import type { FeatureRange } from '../actors/controller/messages.ts'
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
@@ -34,7 +35,10 @@ import { endpointsOf, type Newcomer, raftAddresses } from './newcomer.ts'
 import type { Discovered, PeerCalls } from './peer-calls.ts'
 import { type Sleep, Waiting, within } from './waiting.ts'
 
-/** Longest wait for others to say whether they are in another cluster: a broker that has its place starts without them. */
+/**
+ * The longest wait when checking whether the endpoints belong to another cluster. An existing member starts without
+ * their responses.
+ */
 const checkIntervalMsMax = 1000
 
 export type MembershipConfig = Pick<
@@ -51,26 +55,28 @@ export type MembershipConfig = Pick<
 
 export interface FindOptions {
   readonly config: MembershipConfig
-  /** undefined: everything is in memory, so nobody else can be there. */
+  /** The data folder, or undefined if the broker runs in memory and therefore alone. */
   readonly directory: Pick<DataDirectory, 'identity' | 'identify'> | undefined
   readonly calls: PeerCalls
   readonly logger: Logger
-  /** Ends a wait that the operator has had enough of. */
+  /** Aborts the wait when the operator stops the broker. */
   readonly signal: AbortSignal
   readonly random: RandomSource
-  /** Where clients are told to connect, and what this broker can do: the cluster hears it with the registration. */
+  /**
+   * The address that is advertised to clients. It is sent with the registration, as are the supported feature levels.
+   */
   readonly client: HostPort
   readonly features: FeatureRange
   readonly sleep?: Sleep
   readonly clock?: Pick<Clock, 'monotonicMs'>
-  /** For tests, in place of the etcd at the endpoints. */
+  /** Replaces the etcd at the endpoints, for tests. */
   readonly etcd?: EtcdCluster | undefined
 }
 
 /**
- * Returns the broker's place, and notes it durably. Waits for others as long as it takes.
+ * Returns the broker's membership, after saving it durably. Waits for other brokers for as long as it takes.
  *
- * @throws DiscoveryError  what was found or configured cannot be right; the message says what to do
+ * @throws DiscoveryError  if the configuration, or what was discovered, is inconsistent. The message says what to do.
  * @throws the reason of `signal`
  */
 export async function findMembership (options: FindOptions): Promise<Membership> {
@@ -80,7 +86,7 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   const directoryId = directory?.identity.directoryId ?? uuidHex(random)
   const known = directory === undefined ? undefined : joinedOf(directory.identity)
   if (addresses !== undefined) {
-    // Who asks in this moment hears nothing to rely on: neither that it is fresh, nor of a member.
+    // A broker that probes during this check gets a neutral response, which claims to be neither fresh nor a member.
     const { bind, address } = addresses
     await reserve(options.calls, bind, {
       nodeName: config.nodeId,
@@ -118,7 +124,10 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   return membershipOf(joined, true)
 }
 
-/** Makes sure that nobody else listens for brokers there: threads share the port, and two programs would silently do so too. */
+/**
+ * Checks that no other process listens on `raft_addr`. The threads share that port, so two processes would silently
+ * share it too.
+ */
 async function reserve (calls: PeerCalls, bind: HostPort, meanwhile: Discovered): Promise<void> {
   let listening
   try {
@@ -182,7 +191,10 @@ async function openEtcd ({ config, etcd }: Pick<FindOptions, 'config' | 'etcd'>)
   return new EtcdCluster(new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs), config.clusterName)
 }
 
-/** The folder says it all. Others are only looked at for whether they agree, and not waited for. */
+/**
+ * Returns the membership saved in the data folder. Other brokers are only checked for a cluster mismatch, and need not
+ * be up.
+ */
 async function asBefore (options: FindOptions, known: Joined): Promise<Membership> {
   const { config, directory } = options
   const { directoryId } = directory!.identity
@@ -209,14 +221,14 @@ async function asBefore (options: FindOptions, known: Joined): Promise<Membershi
     await checkCluster(options, known)
     return membershipOf(known, false)
   }
-  // A broker alone that was given a raft_addr: from now on others can join its cluster.
+  // A standalone broker has been given a raft_addr, so other brokers can join its cluster from now on.
   const opened = { ...known, founders: [founderOf(config.nodeId, directoryId, addresses.address)] }
   await checkCluster(options, opened)
   await directory!.identify(opened.clusterId, opened.nodeId, opened)
   return membershipOf(opened, false)
 }
 
-/** @throws DiscoveryError  others are in another cluster */
+/** @throws DiscoveryError  if the endpoints belong to another cluster */
 async function checkCluster (options: FindOptions, known: Joined): Promise<void> {
   const { config, calls } = options
   const waiting = new Waiting(options)
@@ -251,7 +263,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
         calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)
       ).catch(() => undefined)
       waiting.throwIfStopped()
-      // One that is itself only on its way somewhere is no witness.
+      // A broker that is itself still joining does not prove a mismatch.
       if (response?.clusterId !== undefined && response.member > 0 && response.clusterId !== known.clusterId) {
         throw clusterMismatch(known.clusterId, response.clusterId, endpoint)
       }

@@ -1,25 +1,29 @@
 /**
- * A fresh broker with a list of brokers (`discovery.type: memory`, `discovery.endpoints`): it finds the cluster that one of them
- * belongs to, or founds one together with all of them.
+ * Discovery with a static list of brokers (`discovery.type: memory`, `discovery.endpoints`). A fresh broker, which
+ * belongs to no cluster yet, joins the cluster of any listed broker, or founds one together with all of them.
  *
  * ```
- *            ask all of the list ──────────────┬─ one belongs to a cluster ── founded with this very folder ── take that place
- *              ^     │                         │                      └────── else ── ask it to be registered ── new member
- *              │     └─ all fresh, and this is the first of the list ── ask all again ── all fresh still ── found the cluster
- *              └──────── wait, answer others ──┘
+ *   probe the list ──┬─ one is a member ──┬─ this data folder is a founder ── take the founder's ids
+ *         ^          │                    └─ otherwise ── send a join request ── new member
+ *         │          ├─ all fresh, and this broker is first ── probe again ── all still fresh ── found the cluster
+ *         └── wait ──┘  (probes from other brokers are served throughout)
  * ```
  *
- * Two clusters can never come of one list:
- * - The first of the list alone founds, and only after everybody else said "fresh" twice, the second time asked after the last
- *   first answer had come. So there was a moment at which nobody of the list belonged to any cluster.
- * - Who says "fresh" forgets what it was told by answers to earlier questions (`#freshResponses`), so nobody joins another cluster
- *   afterwards by an old word of somebody who is gone, such as the first broker before its disk was erased.
- * - Who is told of a cluster says so before anything else, in the same turn: it is never fresh and on its way into one.
- * - Who is alone in its list has nobody to ask, and listens for members that look for it. If none of them runs, it founds anew.
+ * One list can never produce two clusters:
+ * - Only the first broker of the sorted list founds a cluster, and only after all others have responded "fresh" twice.
+ *   The second round starts after the first has ended, so there was a moment at which no listed broker belonged to any
+ *   cluster.
+ * - A broker that responds "fresh" discards the responses to its own earlier probes (`#freshResponses`). So it cannot
+ *   join another cluster later because of a stale response, such as one from the first broker before its disk was
+ *   erased.
+ * - A broker that learns of a cluster stops responding "fresh" in the same turn, so it never appears fresh while it
+ *   joins.
+ * - A broker that is alone in its list has no broker to probe, so it listens for members that try to reach it. If none
+ *   is running, it founds a new cluster.
  *
- * What was founded names data folders, not addresses: a broker whose disk was erased is not among the founders, whatever its
- * name, and becomes a new member. Being killed anywhere changes nothing: either the place is on disk, or all begins anew, and
- * the same folders found the same cluster.
+ * The founders are identified by data folder, and not by address. A broker whose disk was erased is not a founder,
+ * whatever its name, and becomes a new member. A crash at any point is harmless: either the membership is on disk, or
+ * discovery starts again and the same folders found the same cluster.
  */
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
@@ -28,21 +32,24 @@ import { DiscoveryError, foundedBy, type FoundingBroker, type Joined, mixUp } fr
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
 
-/** Members try to reach each other at least every 2 s; a busy machine is a little late. */
+/**
+ * How long to listen for members of an earlier cluster. Members reconnect at least every 2 s, and a busy machine is a
+ * little late.
+ */
 const soughtMsMax = 2500
 
-/** What one of the list said; a text: why nothing. */
+/** The response of a listed broker, or the reason why there is none. */
 type ProbeResult = Discovered | string
 
 export class ListedBrokers {
   readonly #self: Newcomer
   readonly #endpoint: string
   readonly #others: readonly string[]
-  /** How often others were told that this broker is fresh. */
+  /** The number of times that this broker has responded that it is fresh. */
   #freshResponses = 0
-  /** The cluster that this broker was told of, by a member. */
+  /** The response of the member from which this broker learned of a cluster. */
   #found: Discovered | undefined
-  /** Of the last round: who said what. */
+  /** The description of the conflict, if the last round found members of two clusters. */
   #conflict: string | undefined
   /** The cluster whose members have tried to reach this broker. */
   #soughtBy: string | undefined
@@ -53,7 +60,10 @@ export class ListedBrokers {
     this.#others = self.endpoints.filter(endpoint => endpoint !== this.#endpoint)
   }
 
-  /** Resolves when the broker has its place; it is the caller's to note it durably. @throws DiscoveryError  the list cannot be right */
+  /**
+   * Resolves with the broker's membership, which the caller must save durably.
+   * @throws DiscoveryError  if the list is inconsistent
+   */
   async join (): Promise<Joined> {
     const { calls, bind } = this.#self
     const listener = await calls.listen(bind, () => this.#describeSelf(), clusterId => {
@@ -71,7 +81,7 @@ export class ListedBrokers {
     for (;;) {
       const results = await this.#askAll()
       const members = [...results.values()].filter(isMember)
-      // No question is under way here, so what an earlier round told can be dropped.
+      // No probe is in flight here, so the cluster found in an earlier round can be dropped safely.
       if (members.length === 0) this.#found = undefined
       const joined = members.length > 0 ? await this.#enter(members) : await this.#foundWith(results)
       if (typeof joined !== 'string') return joined
@@ -116,22 +126,26 @@ export class ListedBrokers {
       return `its answer is ${(error as Error).message}`
     }
     if (!isMember(response)) return response
-    // Asked again where it was found: what it calls itself may be a name that is good only elsewhere.
+    // Keep the address at which the member responded, because its advertised address may not be reachable from here.
     const found = { ...response, ...address }
-    // Others may have been told "fresh" since, and may rely on it: what was on its way then does not count any more.
+    // This broker has responded "fresh" since it sent the probe, and others may rely on that, so discard the response.
     if (this.#freshResponses !== freshBefore) return 'was asked anew'
     this.#found ??= found
     return found
   }
 
-  /** Takes the place that the cluster has for this broker. @returns what it waits for */
+  /**
+   * Joins the cluster of these members.
+   * @returns the membership, or a description of what the broker is waiting for
+   */
   async #enter (members: readonly Discovered[]): Promise<Joined | string> {
     const { directoryId, nodeName } = this.#self
     const [{ clusterId, founders }] = members as [Discovered]
     const outsider = members.find(member => member.clusterId !== clusterId)
     if (outsider !== undefined) {
       const conflict = `${where(members[0]!)} belongs to ${clusterId}, ${where(outsider)} to ${outsider.clusterId}`
-      // The first time one of them may have been lost since it answered. If both say so again, there was a moment with both.
+      // One of the two may have been erased since it responded. If the conflict repeats, both clusters existed at the
+      // same time.
       if (conflict === this.#conflict) {
         throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
       }
@@ -153,7 +167,10 @@ export class ListedBrokers {
     return typeof joined === 'string' ? `cluster ${clusterId} to register this broker (${joined})` : joined
   }
 
-  /** Founds the cluster, if it is this broker's part and all others are there and fresh. @returns what it waits for */
+  /**
+   * Founds the cluster, if this broker is first in the list and all others are reachable and fresh.
+   * @returns the membership, or a description of what the broker is waiting for
+   */
   async #foundWith (results: ReadonlyMap<string, ProbeResult>): Promise<Joined | string> {
     const brokers = this.#checked(results)
     if (typeof brokers === 'string') return brokers
@@ -172,9 +189,10 @@ export class ListedBrokers {
   }
 
   /**
-   * Whether this broker has founded before, with a disk that was erased, nobody of its list can say. But who joined it then looks for it.
+   * Listens for members of a cluster that this broker founded before its disk was erased. The list has no other broker
+   * that could report such a cluster, but its members keep trying to reach this address.
    *
-   * @throws DiscoveryError  somebody does
+   * @throws DiscoveryError  if such a member connects
    */
   async #expectMembers (): Promise<void> {
     await this.#self.waiting.pause('members of an earlier cluster, should there be one', soughtMsMax)
@@ -185,9 +203,10 @@ export class ListedBrokers {
   }
 
   /**
-   * The brokers that are to found the cluster, all of them fresh and of one mind, in the order of the list; else what is waited for.
+   * Returns the founding brokers in list order, if all are fresh and have the same list. Otherwise returns a
+   * description of what the broker is waiting for.
    *
-   * @throws DiscoveryError  waiting would not help
+   * @throws DiscoveryError  if waiting would not help
    */
   #checked (results: ReadonlyMap<string, ProbeResult>): FoundingBroker[] | string {
     const { endpoints, nodeName, directoryId } = this.#self

@@ -1,16 +1,16 @@
-/** What a broker knows of its place once it is found: who it is, in which cluster, and where the others are. */
+/** The result of discovery: the broker's ids, its cluster, and the addresses of the other members. */
 import { createHash } from 'node:crypto'
 import { type Founder, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
 import type { Discovered } from './peer-calls.ts'
 
-/** What is kept on disk before the broker does anything as a member. */
+/** The state that is saved to disk before the broker acts as a member. */
 export interface Joined {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** Of the metadata group's first configuration. */
+  /** The voters in the first configuration of the metadata group. */
   readonly founders: readonly Founder[]
   readonly peers: readonly PeerAddress[]
 }
@@ -19,27 +19,32 @@ export interface Membership {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** The first configuration of the metadata group. What its log says of later ones counts more. */
+  /** The first configuration of the metadata group. Later configurations in its log take precedence. */
   readonly metadataInitialVoters: readonly Founder[]
-  /** Other members, where they were when that was last heard: to begin with, until the metadata says more. */
+  /** The last known addresses of the other members, used until the metadata provides them. */
   readonly peers: readonly PeerAddress[]
-  /** It became a member only now: there is nothing of it yet in the cluster's logs, or on this disk. */
+  /** Whether the broker has only just become a member, so that it has no data in the cluster's logs or on its disk. */
   readonly fresh: boolean
 }
 
-/** A broker that should not start: the message tells its operator why, and what to do. */
+/** The broker must not start. The message tells the operator why, and what to do. */
 export class DiscoveryError extends Error {
   override name = 'DiscoveryError'
 }
 
-/** Another cluster was found where the broker's own should be. Never a reason to change sides: the data here belongs to the other. */
+/**
+ * Returns the error for finding another cluster instead of the broker's own. The broker never switches, because its
+ * data belongs to its own cluster.
+ */
 export function clusterMismatch (ours: string, theirs: string, where: string): DiscoveryError {
   return new DiscoveryError(
     `data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: give the broker the data_dir or the discovery.endpoints of one cluster`
   )
 }
 
-/** The place of a broker that no other one can join: node 1, member 1, and the only voter. */
+/**
+ * Returns the membership of a standalone broker, which no other broker can join: node 1, member 1, and the only voter.
+ */
 export function aloneIn (clusterId: string, nodeName: string, directoryId: string, fresh: boolean): Membership {
   const founder: Founder = { member: 1 as MemberId, nodeId: 1 as NodeId, nodeName, directoryId, host: '', port: 0 }
   return {
@@ -52,7 +57,7 @@ export function aloneIn (clusterId: string, nodeName: string, directoryId: strin
   }
 }
 
-/** The only founder of a cluster that others can join. */
+/** Returns the sole founder of a cluster that other brokers can join. */
 export function founderOf (nodeName: string, directoryId: string, { host, port }: HostPort): Founder {
   return { member: 1 as MemberId, nodeId: 1 as NodeId, nodeName, directoryId, host, port }
 }
@@ -69,13 +74,13 @@ export function membershipOf (joined: Joined, fresh: boolean): Membership {
   }
 }
 
-/** What the folder says; undefined: it belongs to no cluster yet. */
+/** Returns the membership saved in the data folder, or undefined if the folder belongs to no cluster yet. */
 export function joinedOf ({ clusterId, nodeNumber, member, founders, peers }: DirectoryIdentity): Joined | undefined {
   if (clusterId === undefined || nodeNumber === undefined || member === undefined) return undefined
   return { clusterId, nodeId: nodeNumber as NodeId, member: member as MemberId, founders, peers }
 }
 
-/** What etcd is told of a cluster: its first founder stands for it. */
+/** Returns the cluster's record for etcd, in which the first founder represents the cluster. */
 export function clusterRecordOf (
   { clusterId, founders }: Pick<Joined, 'clusterId' | 'founders'>
 ): HostPort & Pick<Founder, 'nodeName' | 'directoryId'> & Pick<Joined, 'clusterId'> {
@@ -83,7 +88,7 @@ export function clusterRecordOf (
   return { clusterId, nodeName, directoryId, host, port }
 }
 
-/** What a broker that belongs to a cluster answers to `discover`, from its start to its end. */
+/** Returns a member's response to `discover`, which stays the same while the broker runs. */
 export function discoveredOf (
   joined: Joined,
   { nodeName, directoryId, address }: {
@@ -106,18 +111,21 @@ export function discoveredOf (
   }
 }
 
-/** Each member of other nodes once, in order; of two addresses of one, the later in `peers` is the newer. An earlier folder of this node is gone. */
+/**
+ * Returns each member of the other nodes once, by ascending id. If a member appears twice, the later entry wins.
+ * Earlier data folders of this node are omitted.
+ */
 function others (peers: readonly PeerAddress[], self: NodeId): PeerAddress[] {
   const byMember = new Map(peers.map(({ member, nodeId, host, port }) => [member, { member, nodeId, host, port }]))
   return [...byMember.values()].filter(({ nodeId }) => nodeId !== self).sort((a, b) => a.member - b.member)
 }
 
-/** One spelling of a list of addresses: each once, in order. */
+/** Returns a list of addresses in canonical form: sorted and without duplicates. */
 export function sortedEndpoints (endpoints: readonly string[]): string[] {
   return [...new Set(endpoints)].sort()
 }
 
-/** One that takes part in founding, under the address that the list has for it. */
+/** A broker that takes part in founding a cluster, with its address as the list spells it. */
 export interface FoundingBroker {
   readonly endpoint: string
   readonly nodeName: string
@@ -125,8 +133,8 @@ export interface FoundingBroker {
 }
 
 /**
- * Returns what these brokers found together. Computed from their list and folders alone: whoever computes it, and however often,
- * comes to the same cluster with the same members.
+ * Returns the cluster that these brokers found together. The result depends only on the brokers' addresses, names and
+ * data folders, so every computation gives the same cluster with the same members.
  */
 export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'clusterId' | 'founders'> {
   const inOrder = brokers.toSorted((a, b) => a.endpoint < b.endpoint ? -1 : 1)
@@ -143,7 +151,7 @@ export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'cl
   }
 }
 
-/** Whether two brokers of a list cannot be told apart, in words; undefined: they can. */
+/** Returns an error message if two listed brokers have the same data folder or `node_id`, and otherwise undefined. */
 export function mixUp (brokers: readonly FoundingBroker[]): string | undefined {
   for (const [index, one] of brokers.entries()) {
     for (const other of brokers.slice(index + 1)) {

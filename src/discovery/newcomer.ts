@@ -1,4 +1,4 @@
-/** A broker that belongs to no cluster yet: who it is, what it can call upon, and how it asks a cluster to take it in. */
+/** A broker that belongs to no cluster yet: its identity, its dependencies, and its join request. */
 import { hostname } from 'node:os'
 import { formatAddress, type HostPort, isWildcard, parseAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -12,10 +12,10 @@ import type { Waiting } from './waiting.ts'
 export interface Newcomer {
   readonly nodeName: string
   readonly directoryId: string
-  /** Where it listens for other brokers, and where they find it. */
+  /** The address on which the broker listens for other brokers. `address` is the one that it advertises to them. */
   readonly bind: HostPort
   readonly address: HostPort
-  /** `discovery.endpoints`, each once, in order. */
+  /** `discovery.endpoints`, sorted and without duplicates. */
   readonly endpoints: readonly string[]
   readonly timeoutMs: number
   readonly request: JoinRequest
@@ -24,7 +24,9 @@ export interface Newcomer {
   readonly logger: Logger
 }
 
-/** Where the broker listens for others, and where they find it; undefined: it has no `raft_addr`. */
+/**
+ * Returns the addresses that the broker binds and advertises for other brokers, or undefined if it has no `raft_addr`.
+ */
 export function raftAddresses (
   { raftAddr, advertisedRaftAddr }: Pick<BrokerConfig, 'raftAddr' | 'advertisedRaftAddr'>
 ): { readonly bind: HostPort, readonly address: HostPort } | undefined {
@@ -39,11 +41,11 @@ export function endpointsOf ({ discoveryEndpoints }: Pick<BrokerConfig, 'discove
 }
 
 /**
- * Asks these members, one after the other, to have the newcomer registered. A registration is found again by its data folder, so
- * asking twice, or after an answer was lost, gives the same member.
+ * Sends the join request to these members, one at a time. A registration is keyed by data folder, so a repeated
+ * request, for example after a lost response, gives the same member id.
  *
- * @returns in words why nobody could yet
- * @throws DiscoveryError  it was refused for good
+ * @returns the membership, or the reasons why no member could register the broker yet
+ * @throws DiscoveryError  if the request was rejected permanently
  */
 export async function askToJoin (
   newcomer: Newcomer,
@@ -65,7 +67,7 @@ export async function askToJoin (
     if (response.kind === 'later' || response.kind === 'taken') reasons.push(`${at}: ${response.reason}`)
     else if (response.kind === 'refused') {
       throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${response.reason}`)
-    } // What was heard of that address was of somebody before it: to be looked at anew.
+    } // A broker of another cluster has taken over this address since the probe, so probe again.
     else if (response.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${response.clusterId}`)
     else {
       const { nodeId, member, peers } = response
@@ -75,7 +77,7 @@ export async function askToJoin (
   return reasons.join('; ')
 }
 
-/** What went wrong with a call, without the address that its message may begin with: log lines say that by themselves, once. */
+/** Returns the reason why a call failed, without the address prefix, because log lines add the address themselves. */
 export function reasonOf (error: unknown, { host, port }: HostPort): string {
   const { message } = error as Error
   const prefix = `${formatAddress({ host, port })}: `

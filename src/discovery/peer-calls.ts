@@ -1,29 +1,30 @@
 /**
- * What brokers say to each other before they are a cluster, and the port to whoever carries it. Both bodies travel as
- * MessagePack: what comes back is `unknown` until {@link readDiscovered} and {@link readJoinResponse} have looked at it.
+ * The requests that brokers exchange before they form a cluster, and the interface to their transport. Both bodies
+ * travel as MessagePack, so a response is `unknown` until {@link readDiscovered} or {@link readJoinResponse} has
+ * validated it.
  */
 import type { BrokerRegistration } from '../actors/controller/messages.ts'
 import type { Founder, HostPort, PeerAddress } from '../base/address.ts'
 
-/** What a broker answers to `discover` on its `raft_addr`. */
+/** A broker's response to `discover` on its `raft_addr`. */
 export interface Discovered extends HostPort {
   readonly nodeName: string
   readonly directoryId: string
-  /** `discovery.endpoints` in order, from which it would found a cluster; empty: it would not. */
+  /** The sorted `discovery.endpoints` from which the broker would found a cluster. Empty if it would found none. */
   readonly endpoints: readonly string[]
-  /** The cluster that it belongs to, or is about to join; undefined: it is fresh. */
+  /** The cluster that the broker belongs to or is about to join. Undefined if the broker is fresh. */
   readonly clusterId: string | undefined
-  /** 0: not yet. */
+  /** The broker's member id, or 0 if it is not a member yet. */
   readonly member: number
   readonly nodeId: number
-  /** Of its cluster. */
+  /** The founders of the broker's cluster. */
   readonly founders: readonly Founder[]
 }
 
-/** What a broker that wants to become a member says of itself, for the controller. Asked twice it gives the same answer. */
+/** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
 export type JoinRequest = BrokerRegistration
 
-/** What the controller said, through the member that was asked. */
+/** The controller's response, relayed by the member that received the request. */
 export type JoinResponse =
   {
     readonly kind: 'registered'
@@ -32,23 +33,23 @@ export type JoinResponse =
     readonly member: number
     readonly peers: readonly PeerAddress[]
   } |
-  /** It may be otherwise in a while: there is no leader. */
+  /** A retry may succeed, for example once there is a leader. */
   { readonly kind: 'later', readonly reason: string } |
-  /** So may this: another folder of this node has the place, and is not given up yet. */
+  /** Another data folder of this node is still registered. A retry may succeed once its session has expired. */
   { readonly kind: 'taken', readonly reason: string } |
-  /** Asking again would not help. */
+  /** A retry would not help. */
   { readonly kind: 'refused', readonly reason: string }
 
 export interface PeerCalls {
-  /** @throws when there was no answer within the time; the message says why */
+  /** @throws if no response arrived in time. The message says why. */
   discover(to: HostPort, timeoutMs: number): Promise<unknown>
-  /** As {@link discover}. */
+  /** Fails in the same way as {@link discover}. */
   join(to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
   /**
-   * Listens on `raft_addr` for `discover` alone, before the reactor threads take the port over. `onSought` hears of members that
-   * try to reach one of theirs there, and of which cluster they are.
+   * Listens on `raft_addr` and serves only `discover`, until the reactor threads take over the port. `onSought` is
+   * called with the cluster id of any member that connects in order to reach a peer at this address.
    *
-   * @throws the system's error when the port cannot be bound
+   * @throws the system error if the port cannot be bound
    */
   listen(at: HostPort, discovered: () => Discovered, onSought?: (clusterId: string) => void): Promise<DiscoveryListener>
 }

@@ -1,7 +1,8 @@
 /**
- * How a broker that has its place tells its cluster where it is now. Others speak only to where the metadata log says that a member is, and
- * who leads is known by being spoken to: a broker that starts at another address, or with a folder that another one has replaced, would hear of
- * nobody for ever. So it asks to join, as a newcomer does; the answer comes back over the same connection, and a known folder gets its old numbers.
+ * Tells the cluster the current address of a restarted member. Brokers connect only to the addresses in the metadata
+ * log, and a member learns the leader by being contacted. So a broker that starts at a new address, or with a data
+ * folder that has been replaced, would never hear from the others. It therefore sends a join request like a new broker.
+ * The response returns on the same connection, and a known data folder gets its old ids.
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -17,15 +18,18 @@ export interface ComeBackOptions {
   readonly calls: PeerCalls
 }
 
-/** What came of asking everybody once. */
+/** The outcome of one round of join requests. */
 export interface CameBack {
-  /** Where everybody is, by the controller's word; none: nobody could say. */
+  /** The addresses of all members according to the active controller. Empty if no request succeeded. */
   readonly peers: readonly PeerAddress[]
-  /** Why the place is not this broker's any more, in words; undefined: nobody has said that. */
+  /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
 }
 
-/** Asks all at once, as each of them learns by that where this broker is. Never throws: who cannot be asked says nothing. */
+/**
+ * Sends the join request to all brokers in parallel, because each of them learns this broker's address from it. Never
+ * throws: unreachable brokers are ignored.
+ */
 export async function comeBack (options: ComeBackOptions, peers: readonly PeerAddress[]): Promise<CameBack> {
   const { membership: { clusterId, member } } = options
   const responses = await Promise.all(
@@ -45,7 +49,7 @@ async function ask (
   address: HostPort
 ): Promise<JoinResponse | undefined> {
   try {
-    // The address may be another cluster's by now, which would take this broker in, or refuse it by its name.
+    // The address may now belong to another cluster, which would admit this broker, or reject it because of its name.
     if (readDiscovered(await calls.discover(address, config.discoveryTimeoutMs)).clusterId !== membership.clusterId) {
       return undefined
     }

@@ -1,4 +1,7 @@
-/** What other brokers sent, before anything believes it: each field is looked at, whatever is more is left out. */
+/**
+ * Validates the discovery messages of other brokers before they are used. Every known field is checked, and unknown
+ * fields are dropped.
+ */
 import { type Founder, hostPattern, type PeerAddress } from '../base/address.ts'
 import { ErrorCode, errorName, isRetriable } from '../base/domain/error-code.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
@@ -6,13 +9,13 @@ import type { Discovered, JoinResponse, JoinRequest } from './peer-calls.ts'
 
 const namePattern = /^[\w.-]{1,128}$/
 const idPattern = /^[\w-]{1,64}$/
-/** More than any cluster has: what is longer is garbage. */
+/** The maximum length of a list. It exceeds the size of any cluster, so a longer list is malformed. */
 const listMax = 10_000
 const reasonMax = 1000
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** @throws Error  it is no answer to `discover` */
+/** @throws Error  if the value is not a response to `discover` */
 export function readDiscovered (value: unknown): Discovered {
   const fields = object(value)
   const clusterId = fields.clusterId === undefined || fields.clusterId === null
@@ -35,9 +38,9 @@ export function readDiscovered (value: unknown): Discovered {
 }
 
 /**
- * The controller's `joined`, or what it means that it is an error.
+ * Parses the controller's `joined` reply, and classifies its error if it has one.
  *
- * @throws Error  it is no answer to `join`
+ * @throws Error  if the value is not a response to `join`
  */
 export function readJoinResponse (value: unknown): JoinResponse {
   const fields = object(value)
@@ -47,7 +50,7 @@ export function readJoinResponse (value: unknown): JoinResponse {
     const reason = typeof fields.errorMessage === 'string'
       ? fields.errorMessage.slice(0, reasonMax)
       : errorName(errorCode)
-    // A name that is in use may be that of this very node before its disk was erased, which is given up after a while.
+    // The name may be held by this same node from before its disk was erased. That session expires after a while.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }
   }
@@ -60,7 +63,10 @@ export function readJoinResponse (value: unknown): JoinResponse {
   }
 }
 
-/** For the side that is asked, before the controller sees it. @throws Error  it is no request to join */
+/**
+ * Validates a join request on the receiving broker, before the controller sees it.
+ * @throws Error  if the value is not a join request
+ */
 export function readJoinRequest (value: unknown): JoinRequest {
   const fields = object(value)
   const features = object(fields.features)

@@ -1,6 +1,6 @@
 /**
- * How a broker waits for others before it is in a cluster: as long as its operator lets it, since a cluster's first start may
- * take minutes; with back-off, so that waiting costs nobody anything; and saying what for.
+ * Waits for other brokers before this one is in a cluster. There is no timeout, because the first start of a cluster
+ * may take minutes. Retries back off to keep their cost low, and the reason for the wait is logged.
  */
 import { setTimeout as sleepFor } from 'node:timers/promises'
 import { backOffMs } from '../base/back-off.ts'
@@ -9,7 +9,7 @@ import type { Logger } from '../base/logging/logger.ts'
 import type { RandomSource } from '../base/prng.ts'
 
 const pauseBackOff = { firstMs: 100, msMax: 1000, factor: 1.5 }
-/** Another reason is told after this time, the same one again after that. */
+/** A new reason is logged after `changedMs`, and the same reason is logged again after `repeatMs`. */
 const changedMs = 1000
 const repeatMs = 30_000
 
@@ -18,7 +18,7 @@ export type Sleep = (ms: number, signal: AbortSignal) => Promise<unknown>
 export interface WaitingOptions {
   readonly logger: Logger
   readonly random: RandomSource
-  /** Ends the waiting, with its reason. */
+  /** Aborts the wait, which then throws the signal's reason. */
   readonly signal: AbortSignal
   readonly sleep?: Sleep
   readonly clock?: Pick<Clock, 'monotonicMs'>
@@ -47,7 +47,10 @@ export class Waiting {
     this.#clock = clock
   }
 
-  /** Waits a little longer than last time, or exactly so long. `what` completes "waiting for …". @throws the signal's reason */
+  /**
+   * Waits a little longer than last time, or for `exactlyMs` if given. `what` completes the log line "waiting for …".
+   * @throws the signal's reason
+   */
   async pause (what: string, exactlyMs?: number): Promise<void> {
     this.#pauses = what === this.#last ? this.#pauses + 1 : 1
     this.#last = what
@@ -57,7 +60,7 @@ export class Waiting {
       this.#lastReported = what
       this.#reportedAt = now
     }
-    // Brokers that were started together do not ask together.
+    // Add jitter, so that brokers that started together do not retry together.
     const ms = exactlyMs ?? backOffMs(pauseBackOff, this.#pauses) * (0.5 + this.#random.next())
     await this.unlessStopped(this.#sleep(ms, this.#signal))
   }
@@ -67,7 +70,10 @@ export class Waiting {
     this.#signal.throwIfAborted()
   }
 
-  /** Resolves as `work` does, or ends with the signal; `work` may end later, and nobody hears of it. @throws the signal's reason */
+  /**
+   * Settles as `work` does, unless the signal aborts first. The later outcome of `work` is then ignored.
+   * @throws the signal's reason
+   */
   async unlessStopped<T> (work: Promise<T>): Promise<T> {
     const signal = this.#signal
     let stop!: () => void
@@ -80,14 +86,14 @@ export class Waiting {
       return await Promise.race([stopped, work])
     } finally {
       signal.removeEventListener('abort', stop)
-      // The loser of the race is nobody's unhandled rejection.
+      // Keep the loser of the race from causing an unhandled rejection.
       work.catch(() => {})
       stopped.catch(() => {})
     }
   }
 }
 
-/** Waits for the work's end, however it ends, at most so long; returns whether it has ended. */
+/** Waits at most `ms` for `work` to resolve or reject, and returns whether it did. */
 export async function within (ms: number, work: Promise<unknown>): Promise<boolean> {
   const ended = new AbortController()
   const inTime = await Promise.race([

@@ -1,4 +1,4 @@
-/** What a controller is told. */
+/** The messages that a controller receives. */
 import type { Message } from '../../base/effect.ts'
 import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
 import type { LeaderElected, PartitionStarted } from '../../replica/placement-messages.ts'
@@ -22,7 +22,7 @@ interface ControllerTick extends Message {
 }
 export const controllerTick: ControllerTick = { kind: 'controller-tick' }
 
-/** What is answered by the active controller. */
+/** The requests that the active controller handles. */
 export type LeaderRequest = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata>
 
 export type ControllerMessage =

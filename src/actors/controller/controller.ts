@@ -1,12 +1,12 @@
 /**
- * The controller of this broker. On every broker it replays what the metadata log has committed, runs the replicas that this broker is to
- * hold, and tells its network actors what clients may know. On the broker that leads the metadata group it is the active one, which
- * alone decides; the others pass requests on to it.
+ * The controller of this broker. On every broker it replays the committed metadata log, runs the replicas assigned to
+ * the broker, and publishes the metadata to the network actors. The controller that leads the metadata group is the
+ * active controller. It makes all decisions, and the others forward requests to it.
  *
  * ```
- *  request --> active here? --yes--> decide --> [ metadata log ] --> committed --> replay on every broker --> replicas, images, answer
- *                   |                                                                                              |
- *                   +--no--> forward to the active one ------- its answer, once this broker has replayed it <------+
+ *  request --> active? --yes--> decide --> [ metadata log ] --> commit --> all replay --> replicas, images, reply
+ *                 |                                                                                           |
+ *                 +--no--> forward to the active controller --- its reply, once replayed on this broker <-----+
  * ```
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -56,7 +56,7 @@ export type { ControllerOptions, Placer } from './options.ts'
 export class Controller implements Actor<ControllerMessage> {
   readonly #options: ControllerOptions
   readonly #isClustered: boolean
-  /** As it is committed. */
+  /** The committed metadata. */
   readonly #state: MetadataState
   readonly #host: StateMachineHost<MetadataRecord, Metadata>
   readonly #leaders: LeadersTable
@@ -71,16 +71,16 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
   readonly #rejoin: Rejoin
-  /** Members that the links reach, and that are not about to stop. */
+  /** The members that are reachable and not shutting down. */
   readonly #present = new Set<MemberId>()
-  /** Of members whose threads clients can reach one by one. */
+  /** The per-thread client ports of the members that have them. */
   readonly #threadPorts = new Map<MemberId, readonly number[]>()
   #active: Active | undefined
   #leader = 0 as MemberId
   #startedAt = 0
   #now = 0
   #out!: Outbox
-  /** Who was the active controller here, and what it or another one was told, in the last beat. */
+  /** The value of `#active`, and this broker's readiness, at the time of the last beat. */
   #reportedTo: Active | undefined
   #reportedReady = false
 
@@ -136,8 +136,9 @@ export class Controller implements Actor<ControllerMessage> {
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options)
     this.#host = new StateMachineHost({
-      // What is left of deleted topics goes only when the metadata can be read, and may be what fills the disk. But a broker alone first has
-      // to write down a feature level at which groups have a log: below it, they would be in memory until its next stop.
+      // A broker with a full disk may lead, because the files of deleted topics may be what fills the disk, and they
+      // are removed only once the metadata can be read. But a standalone broker must first write a feature level at
+      // which groups have a log. Below that level they would stay in memory until the broker stops.
       leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
       replica,
       entries,
@@ -251,7 +252,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- the metadata log
 
-  /** A snapshot of the leader's stands for what the log here never had. */
+  /** Handles a snapshot from the leader, which replaces log entries that this broker never received. */
   #replaced (before: ReadonlyMap<TopicId, TopicState>): void {
     const { topics, featureLevel } = this.#state
     assertLevel(featureLevel, this.#options.registration)
@@ -286,7 +287,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (brokers === true) this.#brokersChanged(record)
   }
 
-  /** A topic of a snapshot. */
+  /** Handles a topic that was loaded from a snapshot. */
   #onSnapshotTopic (topic: TopicState): void {
     this.#leaders.markKnown(topic.id)
     this.#replicas.assigned(topic, [...topic.partitions.keys()], this.#out)
@@ -307,16 +308,16 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publisher.cluster(this.#out)
     this.#peers.tell(this.#out)
     if (!('nodeId' in record) || !this.#publisher.begun) return
-    // Whether a broker is there is part of what is told of each of its partitions.
+    // The image of a partition shows which of its brokers are live, so publish this broker's topics again.
     const isOn = (member: MemberId): boolean => this.#state.nodeOf(member) === record.nodeId
     for (const topic of this.#state.topics.values()) {
       if (topic.partitions.some(({ replicas }) => replicas.some(isOn))) this.#publisher.topic(topic.id, this.#out)
     }
   }
 
-  // ---- who decides
+  // ---- the active controller
 
-  /** After anything that may have moved the high watermark, the role or the leader. */
+  /** Called after anything that may have changed the high watermark, the role or the leader. */
   #follow (): void {
     const { entries, replica: { leader } } = this.#options
     this.#host.follow(this.#out, this.#now)
@@ -345,7 +346,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (!this.#isClustered) this.#active.finalizeAlone(out)
   }
 
-  /** Whoever waited for a decision has been told. */
+  /** Ends the active role. The host has already notified the requests that were waiting for a commit. */
   #deactivate (out: Outbox): void {
     const active = this.#active!
     this.#options.note({ term: active.term }, 'this is no longer the active controller')
@@ -353,7 +354,10 @@ export class Controller implements Actor<ControllerMessage> {
     active.end(out)
   }
 
-  /** Clients may be told what is known here. Without an active controller in reach that may be old, and is better than nothing after a while. */
+  /**
+   * Whether this broker may serve its metadata to clients. If no active controller is reachable for a while, the broker
+   * serves what it has, because stale metadata is better than none.
+   */
   get #mayServe (): boolean {
     if (!this.#isClustered) return this.#active !== undefined && this.#host.isSettled
     if (this.#broker.isReady && !this.#broker.isFenced) return true
@@ -396,8 +400,9 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   /**
-   * A member that looks for its cluster while nobody leads: a leader can be elected only by those that find each other.
-   * @returns why it is no member any more
+   * Learns the address of a member that asks to join while there is no active controller. Members must find each other
+   * before they can elect a leader.
+   * @returns the reason for rejecting the broker, if its data folder is no longer a member
    */
   #admitReturningMember (
     { directoryId, name, raftHost: host, raftPort: port }: BrokerRegistration
@@ -427,7 +432,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #leave (request: BrokerLeaving): void {
     this.#broker.leaving = true
-    // Who stops at the same time is not to hand over to this one.
+    // Brokers that shut down at the same time must not hand their partitions over to this broker.
     for (const member of this.#others()) this.#send(member, this.#broker.beat())
     this.#shutdownHandover.ask(request, this.#out, this.#now)
     this.#report()
@@ -459,12 +464,12 @@ export class Controller implements Actor<ControllerMessage> {
       case 'take-over':
         this.#takeOver(body)
         break
-      default: // of a newer program, which knows that there are older ones
+      default: // Ignore a message from a newer version, whose sender expects that older brokers do so.
     }
   }
 
   #onLeadersAnnounced (from: MemberId, { leaders, threadPorts }: LeadersAnnounced): void {
-    // Of its own partitions alone: nobody else knows as well.
+    // Accept reports only about partitions that the sender leads, because only the leader is authoritative.
     for (const report of leaders) if (report.leader === from) this.#learn(report)
     if (String(threadPorts) === String(this.#threadPorts.get(from))) return
     if (threadPorts === undefined) this.#threadPorts.delete(from)
@@ -472,7 +477,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publisher.cluster(this.#out)
   }
 
-  /** Only the active one answers: passed on and on, a request would never end. */
+  /** Handles a forwarded request. An inactive controller rejects it, because forwarding it again could loop forever. */
   #forwarded (from: MemberId, { life, number, request }: Forward): void {
     const requested = request as ActiveRequest
     if (requested.kind === 'register-broker' && requested.member !== from) return
@@ -482,7 +487,7 @@ export class Controller implements Actor<ControllerMessage> {
     else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
   }
 
-  /** An earlier folder of a node does not speak for it. */
+  /** Handles a beat. A beat from a node's retired data folder does not extend the node's session. */
   #onBeat (from: MemberId, beat: BrokerBeat): void {
     if (beat.leaving) this.#present.delete(from)
     const nodeId = this.#state.nodeOf(from)
@@ -538,7 +543,8 @@ export class Controller implements Actor<ControllerMessage> {
   #leaderElected (
     { topicId, partition, term, leader, inSync, voters, joint = false, generation = -1 }: LeaderElected
   ): void {
-    // Nobody could send it anything yet, and clients would be told to try; it is asked again as soon as it is known.
+    // The partition's actor is not known yet, so clients must not be directed to it. It is asked to announce its leader
+    // again once its placement is confirmed.
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
     const { member: self, threads } = this.#options
@@ -555,7 +561,7 @@ export class Controller implements Actor<ControllerMessage> {
       thread: threads?.threadOf(actor)
     }
     if (this.#learn(report)) this.#gossip.add(report, this.#out)
-    // It has restarted since it was told.
+    // The partition reports another generation, so it has restarted since it was sent its assignment.
     if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
       this.#tellIntent(topicId, partition)
     }
@@ -578,7 +584,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publisher.topic(message.topicId, this.#out)
   }
 
-  // ---- what time brings
+  // ---- end of turn and timers
 
   #endTurn (): void {
     this.#active?.turnEnd(this.#out)
@@ -586,7 +592,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publish()
   }
 
-  /** Publishes what has changed; who waits for the leaders of new partitions is answered then. */
+  /** Publishes the changes, and then replies to the create requests whose new partitions all have leaders. */
   #publish (): void {
     for (const id of this.#publisher.publish(this.#out)) {
       if (this.#creations.count > 0 && this.#isLed(id)) this.#creations.settled(id, this.#out)
@@ -604,7 +610,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#active?.tick(this.#out, this.#now)
   }
 
-  /** Tells the active controller that this broker is there, and what it is like if that is not known yet. */
+  /** Sends a beat to the active controller, and registers this broker if its registration is missing or outdated. */
   #report (): void {
     const { nodeId, member } = this.#options
     const beat = this.#broker.beat()

@@ -1,6 +1,6 @@
 /**
- * Who created partitions and waits until this broker knows a leader for each: then its clients can be told where to write. The
- * partitions are there already, so a wait that takes too long ends with that word, and undoes nothing.
+ * Holds the replies to create requests until this broker knows a leader for each new partition, so that clients can be
+ * told where to write. The partitions already exist, so a timeout only ends the wait and undoes nothing.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
@@ -9,13 +9,13 @@ import type { ActiveRequest, Respond, PlainReply } from './replies.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CreateExpired } from './messages.ts'
 
-/** Create requests that may wait at one time. */
+/** The maximum number of waiting create requests. */
 const creationsMax = 10_000
 
 interface Creation {
-  /** Topics of which some partition has no leader yet. */
+  /** The topics that still have a partition without a leader. */
   readonly waiting: Set<TopicId>
-  /** @param late  topics that were still waited for when the time was up */
+  /** @param late  the topics that still lacked a leader at the timeout */
   readonly done: (late: ReadonlySet<TopicId>, out: Outbox) => void
 }
 
@@ -37,14 +37,14 @@ export class Creations {
     out.timer<CreateExpired>(waitMs, { kind: 'create-expired', creation: number })
   }
 
-  /** All partitions of the topic have leaders, or it is gone again. */
+  /** Called when all partitions of the topic have leaders, or the topic was deleted. */
   settled (topicId: TopicId, out: Outbox): void {
     for (const [number, { waiting }] of this.#open) {
       if (waiting.delete(topicId) && waiting.size === 0) this.expire(number, out)
     }
   }
 
-  /** Its time is up; one that is over already is no harm. */
+  /** Ends the wait of a request. Does nothing if the wait has already ended. */
   expire (number: number, out: Outbox): void {
     const creation = this.#open.get(number)
     if (creation === undefined) return
@@ -55,14 +55,17 @@ export class Creations {
 
 export interface AwaitLeaders {
   readonly creations: Creations
-  /** As this broker has replayed it. */
+  /** The metadata that this broker has replayed. */
   readonly state: MetadataState
   readonly isLed: (id: TopicId) => boolean
   readonly startedAt: number
   readonly now: () => number
 }
 
-/** An answer that waits, where partitions are created, until this broker knows their leaders; any other request's is `respond` itself. */
+/**
+ * Wraps `respond` so that the reply to a create request waits until this broker knows the leaders of the new
+ * partitions. Returns `respond` itself for other requests.
+ */
 export function awaitLeaders (
   request: ActiveRequest,
   respond: Respond,
@@ -104,7 +107,10 @@ function createdBy (reply: PlainReply, state: MetadataState): TopicId[] {
   )
 }
 
-/** Partitions that were added to a topic are there: its others may have been without a leader all the time. */
+/**
+ * Marks new topics that still lack leaders as timed out. Adding partitions still succeeds, because the leaderless
+ * partitions may be the topic's older ones.
+ */
 function lateReply (reply: PlainReply, late: ReadonlySet<TopicId>): PlainReply {
   if (reply.kind !== 'topics-created') return reply
   return {

@@ -1,16 +1,22 @@
 /**
- * Reads of the metadata as they are at this moment, for everything on this broker that must not go by an old state of them. The active
- * controller is asked once at a time: who comes meanwhile shares the next question, as this one may be answered with a moment before his.
+ * Linearizable metadata reads, for the components of this broker that must not act on stale metadata. One request to
+ * the active controller is in flight at a time. Reads that arrive meanwhile share the next request, because the reply
+ * to the current one may reflect a moment before they arrived.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ActiveRequest, Respond } from './replies.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'
 
-/** `known`: the replayed state has all that was committed before the question. False: nobody could say what that is. */
+/**
+ * `known` is true if the replayed state includes everything that was committed before the read, and false if that could
+ * not be confirmed.
+ */
 type Known = (known: boolean, out: Outbox) => void
 
-/** An active controller that reaches no majority does not answer until it is deposed. */
+/**
+ * Bounds the waiting reads, because an active controller that has lost its majority does not reply until it is deposed.
+ */
 const waitingMax = 10_000
 
 export class CurrentMetadata {
@@ -19,7 +25,7 @@ export class CurrentMetadata {
   #isRequested = false
   #waiting: Known[] = []
 
-  /** @param publish  tells the network actors what has been replayed */
+  /** @param publish  publishes the replayed metadata to the network actors */
   constructor (ask: (request: ActiveRequest, respond: Respond) => void, publish: () => void) {
     this.#ask = ask
     this.#publish = publish
@@ -30,7 +36,7 @@ export class CurrentMetadata {
     if (!this.#isRequested) this.#next()
   }
 
-  /** For a network actor. */
+  /** Serves a read for a network actor. */
   respond ({ replyTo, correlation }: ReadMetadata, out: Outbox): void {
     const done: Known = (known, out) => {
       this.#publish()

@@ -1,7 +1,7 @@
 /**
- * Requests that came to this controller and are answered by the active one, on another broker. Each has a deadline, so a lost message
- * costs its asker a retriable error and nothing else. An answer waits until this broker has replayed what it tells of: who
- * created a topic through it finds that topic here.
+ * Tracks the requests that this controller has forwarded to the active controller on another broker. Each has a
+ * deadline, so a lost message only causes a retriable error. A reply is held until this broker has replayed the change
+ * that it reports, so a client that creates a topic through this broker also finds the topic here.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/domain/ids.ts'
@@ -9,11 +9,13 @@ import type { Outbox } from '../../runtime/actor.ts'
 import { rejection, type ActiveRequest, type Respond, type PlainReply } from './replies.ts'
 import type { Forward, ForwardReply } from './peer-messages.ts'
 
-/** Requests under way to the active controller. */
+/** The maximum number of forwarded requests in flight. */
 const openMax = 10_000
-/** How long a request without a time limit of its own may take. */
+/** The timeout for a request that has none of its own. */
 const defaultMs = 10_000
-/** The active controller keeps a request's own time limit; its answer takes a while to come back. */
+/**
+ * Added to a request's own timeout. The active controller enforces that timeout, and its reply needs time to arrive.
+ */
 const graceMs = 2500
 const longestMs = 120_000
 
@@ -22,7 +24,7 @@ interface Open {
   readonly respond: Respond
   readonly to: MemberId
   readonly deadline: number
-  /** The answer, while this broker has not replayed what it tells of. */
+  /** The reply, while it is held until this broker has replayed the log up to `endOffset`. */
   reply: { readonly reply: PlainReply, readonly endOffset: Offset } | undefined
 }
 
@@ -31,7 +33,7 @@ export class Forwards {
   readonly #incarnation: number
   #next = 1
 
-  /** @param incarnation  another one for each life of the controller */
+  /** @param incarnation  a number that differs for each incarnation of the controller */
   constructor (incarnation: number) {
     this.#incarnation = incarnation
   }
@@ -40,7 +42,7 @@ export class Forwards {
     return this.#open.size
   }
 
-  /** @returns what to send to `to`; undefined when there are too many, which the asker has been told */
+  /** @returns the message to send to `to`, or undefined if the request was rejected because too many are in flight */
   add (request: ActiveRequest, respond: Respond, to: MemberId, out: Outbox, now: number): Forward | undefined {
     if (this.#open.size >= openMax) {
       respond(rejection(request, ErrorCode.NOT_CONTROLLER, 'too many requests wait for the controller'), out)
@@ -52,7 +54,7 @@ export class Forwards {
     return { kind: 'forward', life: this.#incarnation, number, request }
   }
 
-  /** One to an earlier life, or to a request that was given up, is dropped. */
+  /** Handles a reply. A reply to an earlier incarnation, or to a request that has already failed, is dropped. */
   onReply ({ life, number, reply, endOffset }: ForwardReply, replayedEnd: Offset, out: Outbox): void {
     const open = life === this.#incarnation ? this.#open.get(number) : undefined
     if (open === undefined) return
@@ -66,7 +68,7 @@ export class Forwards {
     if (endOffset <= replayedEnd) this.#finish(number, open, open.reply.reply, out)
   }
 
-  /** This broker has replayed more: answers that waited for it go out. */
+  /** Releases the replies that were waiting for this broker to replay the log up to `replayedEnd`. */
   replayed (replayedEnd: Offset, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.reply !== undefined && open.reply.endOffset <= replayedEnd) {
@@ -75,7 +77,7 @@ export class Forwards {
     }
   }
 
-  /** The links have lost a broker: what was asked of it may be done or not. */
+  /** Fails the requests in flight to a broker whose link went down. Their outcome is unknown. */
   lost (member: MemberId, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.to !== member || open.reply !== undefined) continue
@@ -95,7 +97,8 @@ export class Forwards {
   expire (now: number, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.deadline > now) continue
-      // An answer that waits for this broker alone is true all the same; but that of a read says that this broker has replayed so far.
+      // A held reply is still correct, so send it. The exception is a read, whose reply promises that this broker has
+      // replayed that far.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply
       this.#finish(
         number,

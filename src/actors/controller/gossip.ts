@@ -1,6 +1,7 @@
 /**
- * Tells all other brokers who leads the partitions that this one leads: what is new at the end of each turn, everything when a broker
- * comes up, and a part of it every second, so that a word that was lost on the way is missed for half a minute at most.
+ * Announces the partitions that this broker leads to all other brokers. It sends changes at the end of each turn,
+ * everything when a broker comes up, and a slice of the partitions every second, so that a lost announcement is
+ * repaired within half a minute.
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -8,16 +9,16 @@ import type { LeadersAnnounced } from './peer-messages.ts'
 import type { LeadersTable, LeaderReport } from './leaders-table.ts'
 import type { ControllerOut } from '../../replica/link-messages.ts'
 
-/** Partitions of one message. */
+/** The maximum number of partitions per message. */
 const chunk = 500
-/** Everything is said again in about so many rounds, the more at a time the more there is. */
+/** All partitions are announced again within about this many rounds. The slices grow with the number of partitions. */
 const rounds = 30
 const refreshMin = 20
 
 export interface GossipOptions {
   readonly self: MemberId
   readonly leaders: LeadersTable
-  /** The links of this actor's thread; undefined: a broker alone. */
+  /** The links actor of this thread, or undefined on a standalone broker. */
   readonly links: ActorId | undefined
   readonly others: () => readonly MemberId[]
   /** See {@link LeadersAnnounced}. */
@@ -27,14 +28,14 @@ export interface GossipOptions {
 export class Gossip {
   readonly #options: GossipOptions
   #updates = new Map<string, LeaderReport>()
-  /** How many of its partitions were said again in this round. */
+  /** The number of partitions that the current refresh cycle has announced. */
   #refreshed = 0
 
   constructor (options: GossipOptions) {
     this.#options = options
   }
 
-  /** A partition of this broker has a leader, or its group has changed. */
+  /** Queues an announcement, because a partition on this broker has a new leader or its Raft group has changed. */
   add (report: LeaderReport, out: Outbox): void {
     if (this.#options.links === undefined) return
     this.#updates.set(`${report.topicId}-${report.partition}`, report)
@@ -48,7 +49,7 @@ export class Gossip {
     for (const member of this.#options.others()) this.#tell(member, updates, out)
   }
 
-  /** A broker has come up: it may know nothing. */
+  /** Sends all announcements to a broker that has just come up and may know none of them. */
   sendAllTo (member: MemberId, out: Outbox): void {
     const { self, leaders } = this.#options
     this.#tell(member, [...leaders.ledBy(self)], out)
@@ -68,7 +69,8 @@ export class Gossip {
   #tell (to: MemberId, leaders: readonly LeaderReport[], out: Outbox): void {
     const { links, threadPorts } = this.#options
     if (links === undefined) return
-    // Without any leaders it says which threads can be reached now: others may remember those of an earlier run.
+    // Send one message even without leaders, because it carries the thread ports, and the receiver may still have those
+    // of an earlier run.
     for (let start = 0; start === 0 || start < leaders.length; start += chunk) {
       const body: LeadersAnnounced = { kind: 'leaders-told', leaders: leaders.slice(start, start + chunk), threadPorts }
       out.tell<ControllerOut>(links, { kind: 'controller-out', to, body })

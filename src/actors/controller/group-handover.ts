@@ -1,16 +1,19 @@
 /**
- * When a cluster begins to keep consumer groups in a log, one broker has them in memory. The active controller has given it their topic, and
- * nobody may use that yet:
+ * Drives the migration of consumer groups from memory into `__consumer_offsets`. When a cluster is raised to the
+ * feature level that stores groups in a log, one broker holds them in memory. The active controller has assigned the
+ * topic to that broker, and the topic is still closed:
  *
  * ```
- *   all partitions lead here ──▶ the coordinator in memory ends, and writes each group into its partition ──▶ open-groups, to the active controller
+ *   all partitions are led here ──▶ the in-memory coordinator stops, and writes ──▶ open-groups, to the
+ *                                   each group into its partition                   active controller
  * ```
- * Each step may be lost, and is asked for again at the next look. So a group has one coordinator at any time, and then another one with the
- * same offsets.
+ * Any step may be lost, and is retried at the next check. A group therefore has one coordinator at a time, and the new
+ * coordinator has the same offsets as the old one.
  *
- * It ends in any case. A partition that cannot lead here does no harm while the groups go on in memory; but if this broker has restarted, or
- * the partition was lost on the way, nobody runs them, and the topic is made anew. If this broker itself is gone, the active controller
- * makes it anew (`LostGroups`).
+ * The migration never leaves the groups without a coordinator. A partition that cannot be led here is harmless while
+ * the groups keep running in memory. But if this broker has restarted, or the partition was lost during the migration,
+ * no coordinator runs them, and the topic is recreated. If this broker is gone, the active controller recreates the
+ * topic (`LostGroups`).
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
@@ -20,10 +23,10 @@ import type { LeadersTable } from './leaders-table.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MetadataState, TopicState } from './metadata/state.ts'
 
-/** To the active controller: all groups are in the partitions of their topic. Answered with {@link GroupsOpened}. */
+/** Tells the active controller that all groups have been written to their topic. The reply is {@link GroupsOpened}. */
 export interface OpenGroups {
   readonly kind: 'open-groups'
-  /** Nobody has them any more, and the topic cannot be used: it is made anew. */
+  /** Whether the groups are lost and the topic is unusable, so that it must be recreated. */
   readonly isLost: boolean
 }
 
@@ -33,7 +36,10 @@ export interface GroupsOpened {
   readonly errorMessage: string | null
 }
 
-/** The topic that groups in memory are to go into, and who has them; undefined: there are no such groups. */
+/**
+ * Returns the closed topic for the in-memory groups and the member that holds them, or undefined if no migration is
+ * pending.
+ */
 export function closedGroups (
   state: MetadataState
 ): { readonly topic: TopicState, readonly holder: MemberId } | undefined {
@@ -41,14 +47,14 @@ export function closedGroups (
   return topic !== undefined && isClosed(topic) ? { topic, holder: topic.partitions[0]!.initial[0]! } : undefined
 }
 
-/** A broker that starts may need so long to open its partitions. */
+/** How long to wait for all partitions to be led here. A starting broker may need this long to open them. */
 const timeoutMs = 60_000
 
 export interface GroupHandoverOptions {
   readonly self: MemberId
-  /** The coordinator in memory. */
+  /** The in-memory group coordinator. */
   readonly groups: ActorId
-  /** As it is committed. */
+  /** The committed metadata. */
   readonly state: MetadataState
   readonly leaders: LeadersTable
   readonly replicas: LocalReplicas
@@ -56,14 +62,17 @@ export interface GroupHandoverOptions {
 
 export class GroupHandover {
   readonly #options: GroupHandoverOptions
-  /** Since when some partition is not led here; undefined: all are, or that does not matter. */
+  /**
+   * The time since which some partition has not been led here. Undefined if all are, or if this broker has no groups to
+   * migrate.
+   */
   #incompleteSince: number | undefined
 
   constructor (options: GroupHandoverOptions) {
     this.#options = options
   }
 
-  /** Begins, or asks again, if groups are to be handed over here. */
+  /** Starts or retries the migration, if this broker holds the groups. */
   check (out: Outbox, now: number): void {
     const { self, groups, state, leaders, replicas } = this.#options
     const closed = closedGroups(state)

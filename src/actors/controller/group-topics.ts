@@ -1,16 +1,20 @@
-/** What group coordinators and the keeper of votes ask about topics, which they know only by id. */
+/** Serves the topic lookups of the group coordinators and the vote keeper, which know topics only by id. */
 import type { Outbox } from '../../runtime/actor.ts'
 import type { CheckTopics, ForgetTopic, NameTopics, TopicsNamed } from '../groups/messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import { metadataTopicId } from './options.ts'
 
-/** @param readMetadata  calls back once `state` has all that is committed at this moment; false: nobody could say what that is */
+/**
+ * @param readMetadata  calls back once `state` includes everything committed so far, or with false if that could not be
+ *   confirmed
+ */
 export function tellDeleted (
   { actor, ids }: CheckTopics,
   state: MetadataState,
   readMetadata: (done: (known: boolean, out: Outbox) => void) => void
 ): void {
-  // These may also be too new. The metadata log has a vote like a partition, and is no topic.
+  // An unknown id may also belong to a topic that is not replayed yet. The metadata log stores a vote like a partition,
+  // but is not a topic.
   const unknown = ids.filter(id => !state.topics.has(id) && id !== metadataTopicId)
   if (unknown.length === 0) return
   readMetadata((known, out) => {

@@ -1,4 +1,7 @@
-/** The cluster as network actors see it: metadata, leaders and what runs here, put together by node instead of by member. */
+/**
+ * Builds the network actors' image of the cluster from the metadata, the leaders and the local replicas. The image
+ * names nodes instead of members.
+ */
 import type { ActorId, MemberId, NodeId, TopicId } from '../../base/domain/ids.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
 import {
@@ -42,9 +45,9 @@ function partitionImage (
   const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
   return {
     actor: actorOf(topic, partition),
-    // Also of a leadership that counts no more: clients believe no later leader of an earlier term.
+    // Report the term even if its leader is retired, because clients ignore updates with an older term.
     term: leaders.get(topic.id, partition)?.term ?? 0 as PartitionImage['term'],
-    // Clients know only brokers that are there: to them a leader that is not is none.
+    // Clients know only live brokers, so a leader on a fenced broker is reported as no leader.
     leader: isThere(leader) ? leader : noNode,
     thread: leadership?.thread,
     ...nodes,
@@ -55,7 +58,10 @@ function partitionImage (
   }
 }
 
-/** Who leads, and who is in sync: folders that others have replaced, or brokers that were struck off, neither are nor do any more. */
+/**
+ * Returns a partition's leader and in-sync replicas without retired members, that is, replaced data folders and
+ * unregistered brokers.
+ */
 export function presentLeadership (
   id: TopicId,
   partition: number,
@@ -75,7 +81,7 @@ export interface Nodes {
   readonly removing: readonly NodeId[]
 }
 
-/** A node that exchanges one folder for another neither comes nor goes. */
+/** Maps an assignment from members to nodes. A node that only replaces its data folder is neither added nor removed. */
 export function nodesOf (
   { replicas, adding, removing }: Pick<Assignment, 'replicas' | 'adding' | 'removing'>,
   state: MetadataState
@@ -109,8 +115,8 @@ export interface Self {
 }
 
 /**
- * @param controller   the active one's member; 0: none is known
- * @param threadPorts  by member, see {@link BrokerImage}
+ * @param controller   the member of the active controller, or 0 if none is known
+ * @param threadPorts  the thread ports of each member; see {@link BrokerImage}
  */
 export function clusterImage (
   state: MetadataState,
@@ -120,7 +126,7 @@ export function clusterImage (
 ): ClusterImage {
   const brokers = [...state.brokers.values()].filter(({ nodeId }) => nodeId !== self.nodeId).map(brokerImage)
   const own = state.brokers.get(self.nodeId)
-  // What is registered may be of the last run: this broker knows better where it is reached.
+  // The registered address may be from the previous run, so this broker uses its current one.
   brokers.push(
     brokerImage({ ...self.registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false })
   )

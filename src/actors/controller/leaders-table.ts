@@ -1,7 +1,7 @@
 /**
- * Who leads which partition, as far as is known here. It is in no log: a leader says so itself, its controller tells all others, and
- * what is lost on the way is said again a while later. Words may come late, twice or in any order: the newer term wins, and within
- * a term the later word of its only leader.
+ * The leader of each partition, as far as this broker knows. Leadership is not stored in the metadata log: a leader
+ * reports to its controller, which announces the report to all others and repeats it periodically. Reports may arrive
+ * late, twice or out of order. The higher term wins, and within a term the later report wins.
  */
 import type { MemberId, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
 import { sameMembers, type Members } from './metadata/record.ts'
@@ -10,14 +10,17 @@ export interface Leadership {
   readonly term: Term
   readonly leader: MemberId
   readonly inSync: Members
-  /** Of the group's committed configuration. */
+  /** The voters in the committed configuration of the Raft group. */
   readonly voters: Members
   readonly joint: boolean
-  /** Of the newest intent that the leader knew; -1: none. */
+  /** The generation of the newest assignment that the leader knew, or -1 if it knew none. */
   readonly generation: number
-  /** When the leader's controller heard of it, by the monotonic clock of their process: orders the words of one term. */
+  /**
+   * The time when the leader's controller received the report, on that broker's monotonic clock. It orders the reports
+   * of one term.
+   */
   readonly saidAt: number
-  /** The leader's thread, if clients can go to that alone. */
+  /** The leader's thread, if clients can connect to that thread directly. */
   readonly thread?: number | undefined
 }
 
@@ -26,12 +29,12 @@ export interface LeaderReport extends Leadership {
   readonly partition: PartitionIndex
 }
 
-/** Topics that this controller has not heard of yet and whose leaders are remembered all the same. */
+/** The maximum number of topics whose leaders are remembered although the topic is not in this broker's metadata. */
 const unknownTopicsMax = 1000
 
 export class LeadersTable {
   readonly #leaders = new Map<TopicId, Array<Leadership | undefined>>()
-  /** Topics that are not in the metadata yet, or not any more; the oldest first. */
+  /** The topics that are not in the metadata yet, or no longer, oldest first. */
   readonly #unknownTopics = new Set<TopicId>()
   readonly #partitionsMax: number
   readonly #isKnown: (topicId: TopicId) => boolean
@@ -41,7 +44,7 @@ export class LeadersTable {
     this.#isKnown = options.isKnown
   }
 
-  /** @returns whether it is news */
+  /** @returns whether the report changed anything */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
     const { term, leader, inSync, voters, joint, generation, saidAt, thread } = report
@@ -58,7 +61,7 @@ export class LeadersTable {
     return this.#leaders.get(topicId)?.[partition]
   }
 
-  /** The topic is in the metadata now. */
+  /** Records that the topic is now in the metadata. */
   markKnown (topicId: TopicId): void {
     this.#unknownTopics.delete(topicId)
   }
@@ -68,7 +71,7 @@ export class LeadersTable {
     this.#leaders.delete(topicId)
   }
 
-  /** Partitions that `member` leads: all topics one after the other. */
+  /** Yields the partitions that `member` leads, topic by topic. */
   *ledBy (member: MemberId): Generator<LeaderReport> {
     for (const [topicId, partitions] of this.#leaders) {
       for (const [partition, leadership] of partitions.entries()) {

@@ -1,18 +1,21 @@
 /**
- * The partition replicas of this broker: started where the metadata log says that this member holds one, stopped and their files
- * removed where it says so no more. What a start finds in the log from before is done again: the last stop may have come first.
+ * Manages the partition replicas of this broker. It starts a replica when the metadata log assigns it to this member,
+ * and stops it and removes its files when the assignment ends. Removals found in the log at startup are repeated,
+ * because the broker may have stopped before they completed.
  *
  * ```
- *            place                 placed          not wanted           stopped           wanted by nobody           removed
- *   absent ---------> placing ---------------> here ----------> stopping ------> stopped -----------------> removing ------> absent
- *                        ^                                                          |
- *                        +----------------- wanted again, with its log -------------+       what fails is tried again after a while
+ *          place           placed       unassigned           stopped          confirmed            removed
+ *   absent ------> placing -------> here ----------> stopping -------> stopped ----------> removing -------> absent
+ *                     ^                                                   |
+ *                     +---------- assigned again, with its log -----------+
  * ```
- * Wishes may change at any time; they are looked at when the step under way has ended.
+ * A failed step is retried after a delay. Assignments may change at any time, and are checked when the current step has
+ * ended.
  *
- * What is replayed here may be old: a replica that goes by it may have been given back meanwhile, and its group, which knows that, may
- * count on the log that is here. So it is stopped first, and acknowledges nothing more; then the active controller says up to where the
- * metadata is committed; and only if it is still not wanted by all of that, its files go.
+ * The replayed metadata may be stale: a replica that seems unassigned may have been assigned again, and its Raft group
+ * may rely on the log here. So the replica is stopped first, and acknowledges nothing more. Then the active controller
+ * confirms how far the metadata is committed. The files are removed only if the replica is still unassigned at that
+ * point.
  */
 import type { Message } from '../../base/effect.ts'
 import {
@@ -37,10 +40,13 @@ import type { PartitionConfigured } from '../partition/messages.ts'
 
 const placementRetryMs = 1000
 const removalRetryMs = 10_000
-/** Partitions of one placement: the first ones of a large topic need not wait for the last. */
+/**
+ * The maximum number of partitions per placement, so that the first partitions of a large topic need not wait for the
+ * last.
+ */
 const placedAtOnce = 50
 
-/** A placement or removal that failed is due again. */
+/** The timer message that retries a failed placement or removal. */
 export interface RetryPlacement extends Message {
   readonly kind: 'retry-placement'
   readonly topicId: TopicId
@@ -50,40 +56,41 @@ export interface RetryPlacement extends Message {
 interface Local {
   stage: 'placing' | 'here' | 'stopping' | 'stopped' | 'removing'
   actor: ActorId
-  /** The step has failed, and is due again. */
+  /** Whether the current step has failed and is waiting for a retry. */
   failed: boolean
 }
 
 export interface LocalReplicasOptions {
   readonly placer: Placer
   readonly self: MemberId
-  /** The links of all threads. */
+  /** The links actors of all threads. */
   readonly peers: readonly ActorId[]
-  /** As it is committed. */
+  /** The committed metadata. */
   readonly state: MetadataState
-  /** Calls back once all that is committed at this moment has been replayed; or nobody could say what that is. */
+  /** Calls back once everything committed so far has been replayed, or with false if that could not be confirmed. */
   readonly readMetadata: (done: (known: boolean, out: Outbox) => void) => void
 }
 
 export class LocalReplicas {
   readonly #options: LocalReplicasOptions
-  /** Partitions that this member is to hold. */
+  /** The partitions that are assigned to this member. */
   readonly #wanted = new Map<TopicId, Set<number>>()
   readonly #local = new Map<TopicId, Map<number, Local>>()
-  /** Before the start: what this member held once and does not any more. */
+  /** The partitions that this member once held and that were already unassigned at startup. */
   readonly #obsolete = new Map<TopicId, Set<number>>()
   #running = false
   /**
-   * The metadata log is known as far as it is committed. Before that, what it says may be long out of date: nothing is removed, and no
-   * log is begun, as this member may have given up one of that name and must not vote as if it had never had it.
+   * Whether this broker has caught up with the committed metadata log since startup. Until then the metadata may be
+   * very stale, so nothing is removed and no new log is created: this member may have deleted a log for the same
+   * partition, and must not vote as if it had never had one.
    */
   #trusted: boolean
-  /** Asking for that. */
+  /** Whether the read that sets `#trusted` is in flight. */
   #isRequestInFlight = false
 
   constructor (options: LocalReplicasOptions) {
     this.#options = options
-    // Nobody else can have committed anything.
+    // On a standalone broker, no other broker can have committed anything.
     this.#trusted = options.peers.length === 0
   }
 
@@ -92,7 +99,7 @@ export class LocalReplicas {
     return local?.stage === 'here' ? local.actor : noActor
   }
 
-  /** The partitions here in which consumer groups live, in order. */
+  /** Returns the actors of the local `__consumer_offsets` partitions, in partition order. */
   groupActors (): ActorId[] {
     const topic = this.#options.state.topicByName(groupsTopic.name)
     return topic === undefined || !isInternal(topic)
@@ -102,9 +109,9 @@ export class LocalReplicas {
       )
   }
 
-  // ---- what the metadata log says
+  // ---- changes in the metadata log
 
-  /** Partitions whose files are here, or were when that was noted last. */
+  /** Returns the partitions that may have files on this broker. */
   held (): Held {
     const topics = new Set([...this.#wanted.keys(), ...this.#local.keys(), ...this.#obsolete.keys()])
     const of = (topicId: TopicId): number[] => [
@@ -117,7 +124,10 @@ export class LocalReplicas {
     return [...topics].map(topicId => [topicId, of(topicId)] as const)
   }
 
-  /** Before the start: what a snapshot says of an earlier time. Wishes must be known. */
+  /**
+   * Marks the partitions that a snapshot lists as held, but that are no longer assigned, for removal. Call it at
+   * startup, after the assignments are loaded.
+   */
   left (held: Held): void {
     for (const [topicId, partitions] of held) {
       for (const partition of partitions) {
@@ -126,7 +136,7 @@ export class LocalReplicas {
     }
   }
 
-  /** The replicas of these partitions were given out, or are others now. */
+  /** Handles new or changed assignments of these partitions. */
   assigned (topic: TopicState, partitions: readonly number[], out: Outbox | undefined): void {
     const { self } = this.#options
     for (const partition of partitions) {
@@ -155,14 +165,17 @@ export class LocalReplicas {
     }
   }
 
-  /** From now on what is wanted is done. */
+  /** Starts acting on the assignments, which were only recorded until now. */
   run (out: Outbox): void {
     this.#running = true
     if (this.#trusted) this.#removeDoomed(out)
     for (const [topicId, partitions] of this.#wanted) this.#act(topicId, [...partitions], out)
   }
 
-  /** Finds out whether what was replayed is all that is committed, if that is not known yet. Asked again and again. */
+  /**
+   * Checks whether this broker has replayed all committed metadata, unless that is already confirmed. Called with every
+   * beat.
+   */
   verify (): void {
     if (this.#trusted || this.#isRequestInFlight) return
     this.#isRequestInFlight = true
@@ -178,7 +191,10 @@ export class LocalReplicas {
     for (const [topicId, locals] of this.#local) this.#act(topicId, [...locals.keys()], out)
   }
 
-  /** None of them has run since the start, and that is when what is wanted was asked for. */
+  /**
+   * Removes the obsolete partitions without another read. None of them has run since startup, and the metadata was
+   * confirmed after that.
+   */
   #removeDoomed (out: Outbox): void {
     for (const [topicId, partitions] of this.#obsolete) {
       for (const partition of partitions) set(this.#local, topicId, partition, begin('removing'))
@@ -187,7 +203,7 @@ export class LocalReplicas {
     this.#obsolete.clear()
   }
 
-  // ---- what the supervisor says
+  // ---- replies from the supervisor
 
   placed ({ topicId, partitions, actors }: PartitionsPlaced, out: Outbox): void {
     const placed: Array<{ group: RaftGroupKey, actor: ActorId }> = []
@@ -196,14 +212,15 @@ export class LocalReplicas {
       if (local?.stage !== 'placing') continue
       local.stage = 'here'
       local.actor = actors[index]!
-      // Also what is not wanted by what was replayed so far: as long as that may be old it runs, and its group may need it.
+      // While the metadata may be stale, even an unassigned replica keeps running, because its Raft group may need it.
       if (!this.#trusted || this.#isWanted(topicId, partition)) {
         placed.push({ group: groupOf(topicId, partition), actor: local.actor })
       }
     }
     this.#tellLinks(placed, [], out)
     this.#act(topicId, partitions, out)
-    // Leaders announce themselves when they are elected; one that was elected before now is asked.
+    // Leaders announce themselves when elected. Ask again, in case a replica was elected before its placement was
+    // confirmed.
     for (const { actor } of placed) out.tell(actor, announceLeader)
   }
 
@@ -228,7 +245,7 @@ export class LocalReplicas {
     this.#act(topicId, partitions, out)
   }
 
-  /** The step of these has failed: it is due again after a while. */
+  /** Marks the current step of these partitions as failed, and schedules a retry. */
   #again (topicId: TopicId, partitions: readonly PartitionIndex[], delayMs: number, out: Outbox): void {
     const locals = this.#local.get(topicId)
     for (const partition of partitions) if (locals?.has(partition) === true) locals.get(partition)!.failed = true
@@ -246,7 +263,7 @@ export class LocalReplicas {
     for (const partition of placing) {
       const isWanted = this.#isWanted(topicId, partition)
       if (!isWanted && this.#trusted) {
-        // It may have left files.
+        // The failed placement may have left files behind.
         locals!.get(partition)!.stage = 'stopping'
         stopping.push(partition)
       } else {
@@ -260,7 +277,10 @@ export class LocalReplicas {
     this.#act(topicId, placing, out)
   }
 
-  /** What has stopped goes if nobody wants it by all that was committed by then; meanwhile it may have been wanted, and placed, again. */
+  /**
+   * Removes stopped replicas that are still unassigned after a metadata read. A replica may be assigned and placed
+   * again while the read is in flight.
+   */
   #removeIfUnassigned (topicId: TopicId, partitions: readonly PartitionIndex[]): void {
     const checked = new Map<PartitionIndex, Local>()
     for (const partition of partitions) {
@@ -279,13 +299,13 @@ export class LocalReplicas {
     })
   }
 
-  /** Tells a partition's actor what is meant, where it knows something else. */
+  /** Sends the current assignment to a partition's actor, for when the actor's copy is missing or outdated. */
   tellIntent (topic: TopicState, partition: number, out: Outbox): void {
     const actor = this.actorOf(topic.id, partition)
     if (actor !== noActor) this.#tellIntent(topic, partition, actor, out)
   }
 
-  /** Everything that runs here, for links that begin anew. */
+  /** Returns all Raft groups that run here, for a links actor that has just started. */
   raftGroups (): RaftGroupsChanged['placed'] {
     return [...this.#local].flatMap(([topicId, locals]) =>
       [...locals]
@@ -294,7 +314,7 @@ export class LocalReplicas {
     )
   }
 
-  // ---- one step further
+  // ---- the next step
 
   #act (topicId: TopicId, partitions: readonly number[], out: Outbox): void {
     const { placer, state } = this.#options
@@ -333,7 +353,10 @@ export class LocalReplicas {
     return { topicId, topic: name, partition, config, initial, voters, returningIdEnd, mayBegin: this.#trusted }
   }
 
-  /** A broker alone has nothing to tell: who its partitions' only voter is, they know. */
+  /**
+   * Sends the settings and the assignment. A standalone broker sends no assignment, because each of its partitions
+   * knows that it is the only voter.
+   */
   #tellIntent (topic: TopicState, partition: number, actor: ActorId, out: Outbox): void {
     if (topic.configured) out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config: topic.config })
     if (this.#options.peers.length === 0) return
@@ -360,7 +383,10 @@ function begin (stage: Local['stage']): Local {
   return { stage, actor: noActor, failed: false }
 }
 
-/** Who votes as far as an empty log of this member knows. Who comes later, or comes back, begins as a stranger: what it knows of the group it learns from it. */
+/**
+ * Returns the voters that this member assumes while its log is empty. A member that is added later, or returns after
+ * leaving, starts with no configuration and learns it from the group.
+ */
 function initialFor (self: MemberId, { initial, departed }: Assignment): readonly MemberId[] {
   return initial.includes(self) && !departed.includes(self) ? initial : []
 }

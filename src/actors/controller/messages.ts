@@ -1,10 +1,10 @@
-/** What the controller understands and answers, and the image of the cluster's metadata that every thread holds. */
+/** The controller's requests and replies, and the image of the cluster's metadata that every thread holds. */
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
 
-/** How a request ended. */
+/** The outcome of a request. */
 export interface Outcome {
   readonly errorCode: number
   readonly errorMessage: string | null
@@ -12,16 +12,19 @@ export interface Outcome {
 
 export interface TopicRequest {
   readonly name: string
-  /** -1: the broker's default. */
+  /** The number of partitions, or -1 for the broker's default. */
   readonly partitions: number
-  /** -1: the broker's default. */
+  /** The replication factor, or -1 for the broker's default. */
   readonly replicas: number
   readonly config: Readonly<Record<string, string>>
-  /** Replicas of each partition, the preferred leader first, as a user wants them; null or left out: the controller chooses. */
+  /**
+   * A manual assignment: the replicas of each partition, preferred leader first. If null or omitted, the controller
+   * chooses.
+   */
   readonly assignments?: ReadonlyArray<readonly NodeId[]> | null
 }
 
-/** Answered with {@link TopicsCreated} once every new partition has a leader, or after `timeoutMs`. */
+/** The reply is {@link TopicsCreated}, sent once every new partition has a leader, or after `timeoutMs`. */
 export interface CreateTopics extends Request {
   readonly kind: 'create-topics'
   readonly topics: readonly TopicRequest[]
@@ -44,17 +47,17 @@ export interface TopicsCreated extends Reply {
   readonly results: readonly TopicResult[]
 }
 
-/** Makes a topic of the cluster's own, if it is not there yet. Answered with {@link TopicsCreated}, as {@link CreateTopics} is. */
+/** Creates an internal topic unless it exists. The reply is {@link TopicsCreated}, as for {@link CreateTopics}. */
 export interface CreateInternalTopic extends Request {
   readonly kind: 'create-internal-topic'
   readonly name: string
   readonly timeoutMs: number
 }
 
-/** Answered with {@link TopicsDeleted} once the deletion is durable; files go later. */
+/** The reply is {@link TopicsDeleted}, sent once the deletion is durable. The files are removed later. */
 export interface DeleteTopics extends Request {
   readonly kind: 'delete-topics'
-  /** Each named by name or by id. */
+  /** Each topic is identified by its name or its id. */
   readonly topics: ReadonlyArray<{ readonly name: string | null, readonly id: TopicId | null }>
 }
 
@@ -70,7 +73,7 @@ export interface TopicsDeleted extends Reply {
   >
 }
 
-/** Answered with {@link ProducerIdAllocated}: an id that was never given to anyone before. */
+/** The reply is {@link ProducerIdAllocated}, with an id that was never allocated before. */
 export interface AllocateProducerId extends Request {
   readonly kind: 'allocate-producer-id'
 }
@@ -81,7 +84,10 @@ export interface ProducerIdAllocated extends Reply {
   readonly producerId: number
 }
 
-/** Answered with {@link SlotsAssigned}: each of these slots of message groups has a partition then, for as long as the topic is there. */
+/**
+ * Assigns each of these message group slots to a partition, for as long as the topic exists. The reply is
+ * {@link SlotsAssigned}.
+ */
 export interface AssignSlots extends Request {
   readonly kind: 'assign-slots'
   readonly topicId: TopicId
@@ -90,20 +96,20 @@ export interface AssignSlots extends Request {
 
 export interface SlotsAssigned extends Reply, Outcome {
   readonly kind: 'slots-assigned'
-  /** One for each slot of the request. */
+  /** The partition of each slot in the request. */
   readonly partitions: readonly number[]
 }
 
 /** One topic that gets more partitions. */
 export interface PartitionsRequest {
   readonly name: string
-  /** How many the topic has afterwards. */
+  /** The total number of partitions after the change. */
   readonly count: number
-  /** Replicas of each new partition, the preferred leader first; null: the controller chooses. */
+  /** The replicas of each new partition, preferred leader first. If null, the controller chooses. */
   readonly assignments: ReadonlyArray<readonly NodeId[]> | null
 }
 
-/** Answered with {@link PartitionsCreated} once every new partition has a leader, or after `timeoutMs`. */
+/** The reply is {@link PartitionsCreated}, sent once every new partition has a leader, or after `timeoutMs`. */
 export interface CreatePartitions extends Request {
   readonly kind: 'create-partitions'
   readonly topics: readonly PartitionsRequest[]
@@ -111,7 +117,7 @@ export interface CreatePartitions extends Request {
   readonly timeoutMs: number
 }
 
-/** What became of one topic of a request. */
+/** The result for one topic of a request. */
 export interface NamedResult {
   readonly name: string
   readonly errorCode: number
@@ -125,19 +131,19 @@ export interface PartitionsCreated extends Reply {
 
 export interface ConfigChange {
   readonly name: string
-  /** As IncrementalAlterConfigs says it; `delete` goes back to the broker's default. */
+  /** The operation, as in IncrementalAlterConfigs. `delete` restores the broker's default. */
   readonly operation: 'set' | 'delete' | 'append' | 'subtract'
   readonly value: string | null
 }
 
 export interface ConfigRequest {
   readonly topic: string
-  /** The changes, all of them `set`, are all that the topic is to have (AlterConfigs). */
+  /** Whether the changes, which are then all `set`, replace all of the topic's settings (AlterConfigs). */
   readonly replace: boolean
   readonly changes: readonly ConfigChange[]
 }
 
-/** Answered with {@link ConfigsAltered} once the change is durable; partitions go over to it by themselves. */
+/** The reply is {@link ConfigsAltered}, sent once the change is durable. Partitions apply the change asynchronously. */
 export interface AlterConfigs extends Request {
   readonly kind: 'alter-configs'
   readonly topics: readonly ConfigRequest[]
@@ -146,11 +152,11 @@ export interface AlterConfigs extends Request {
 
 export interface ConfigsAltered extends Reply {
   readonly kind: 'configs-altered'
-  /** In the order of the request. */
+  /** The results, in the order of the request. */
   readonly results: readonly NamedResult[]
 }
 
-/** What became of one partition of a request. */
+/** The result for one partition of a request. */
 export interface PartitionResult {
   readonly topic: string
   readonly partition: number
@@ -158,34 +164,37 @@ export interface PartitionResult {
   readonly errorMessage: string | null
 }
 
-/** Answered with {@link ReassignmentsAltered} once the intent is durable; {@link ListReassignments} tells what is still moving. */
+/**
+ * The reply is {@link ReassignmentsAltered}, sent once the target is durable. {@link ListReassignments} shows the
+ * progress.
+ */
 export interface AlterReassignments extends Request {
   readonly kind: 'alter-reassignments'
-  /** `replicas` as they are to be, the preferred leader first; null takes back a move that is under way. */
+  /** `replicas` is the target, preferred leader first. Null cancels a reassignment in progress. */
   readonly partitions: ReadonlyArray<
     { readonly topic: string, readonly partition: number, readonly replicas: readonly NodeId[] | null }
   >
-  /** False: as many replicas as before, or it is refused. */
+  /** If false, a reassignment that changes the number of replicas is rejected. */
   readonly allowReplicationFactorChange: boolean
 }
 
 export interface ReassignmentsAltered extends Reply, Outcome {
   readonly kind: 'reassignments-altered'
-  /** Of the whole request; the results are then empty. */
+  /** The result for each partition. Empty if the whole request failed. */
   readonly results: readonly PartitionResult[]
 }
 
-/** Answered with {@link ReassignmentsListed}. */
+/** The reply is {@link ReassignmentsListed}. */
 export interface ListReassignments extends Request {
   readonly kind: 'list-reassignments'
-  /** Null: all that there are. */
+  /** The partitions to list, or null for all. */
   readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }> | null
 }
 
 export interface Reassignment {
   readonly topic: string
   readonly partition: number
-  /** As they are to be, and behind them those that leave. */
+  /** The target replicas, followed by those being removed. */
   readonly replicas: readonly NodeId[]
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
@@ -193,49 +202,55 @@ export interface Reassignment {
 
 export interface ReassignmentsListed extends Reply, Outcome {
   readonly kind: 'reassignments-listed'
-  /** Partitions of the request that do not move are left out. */
+  /** The requested partitions that are being reassigned. The others are omitted. */
   readonly partitions: readonly Reassignment[]
 }
 
-/** Answered with {@link ElectionsHeld} once the new leaders lead, or after `timeoutMs`. */
+/** The reply is {@link ElectionsHeld}, sent once the new leaders have taken over, or after `timeoutMs`. */
 export interface ElectLeaders extends Request {
   readonly kind: 'elect-leaders'
-  /** False asks for an unclean election, which is refused: it would lose what was acknowledged. */
+  /** False requests an unclean election, which is rejected because it would lose acknowledged writes. */
   readonly preferred: boolean
-  /** Null: all partitions; those that need nothing are left out of the answer. */
+  /** Null means all partitions. Those that need no election are then omitted from the reply. */
   readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }> | null
   readonly timeoutMs: number
 }
 
 export interface ElectionsHeld extends Reply, Outcome {
   readonly kind: 'elections-held'
-  /** Of the whole request; the results are then empty. */
+  /** The result for each partition. Empty if the whole request failed. */
   readonly results: readonly PartitionResult[]
 }
 
-/** Hands leaderships to replicas that are in sync. Answered with {@link ElectionsHeld} once they lead, or after `timeoutMs`. */
+/**
+ * Transfers leadership to in-sync replicas. The reply is {@link ElectionsHeld}, sent once they lead, or after
+ * `timeoutMs`.
+ */
 export interface TransferLeaders extends Request {
   readonly kind: 'transfer-leaders'
-  /** {@link noNode}: the controller chooses. */
+  /** If `to` is {@link noNode}, the controller chooses the new leader. */
   readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number, readonly to: NodeId }>
   readonly timeoutMs: number
 }
 
-/** Moves everything away from a broker, and keeps new partitions from it. Asking again tells how far it is. Answered with {@link BrokerDrained}. */
+/**
+ * Moves all replicas off a broker, and assigns it no new ones. Repeat the request to see the progress. The reply is
+ * {@link BrokerDrained}.
+ */
 export interface DrainBroker extends Request {
   readonly kind: 'drain-broker'
   readonly nodeId: NodeId
-  /** False: the broker takes partitions again. */
+  /** False ends the drain, so that the broker is assigned partitions again. */
   readonly drain: boolean
 }
 
 export interface BrokerDrained extends Reply, Outcome {
   readonly kind: 'broker-drained'
-  /** Replicas that the broker still has. */
+  /** The number of replicas that the broker still holds. */
   readonly partitionsLeft: number
 }
 
-/** Strikes a broker off for good that is drained and gone. Answered with {@link BrokerRemoved}. */
+/** Permanently unregisters a broker that is drained and stopped. The reply is {@link BrokerRemoved}. */
 export interface RemoveBroker extends Request {
   readonly kind: 'remove-broker'
   readonly nodeId: NodeId
@@ -245,7 +260,7 @@ export interface BrokerRemoved extends Reply, Outcome {
   readonly kind: 'broker-removed'
 }
 
-/** Raises the level of features that all brokers use; see docs/internals/controller.md. Answered with {@link FeatureReply}. */
+/** Raises the cluster's feature level; see docs/internals/controller.md. The reply is {@link FeatureReply}. */
 export interface FinalizeFeature extends Request {
   readonly kind: 'finalize-feature'
   readonly level: number
@@ -254,11 +269,14 @@ export interface FinalizeFeature extends Request {
 
 export interface FeatureReply extends Reply, Outcome {
   readonly kind: 'feature-answered'
-  /** As it is after the request. */
+  /** The feature level after the request. */
   readonly level: number
 }
 
-/** Answered with {@link QuorumDescribed}: the metadata group and the brokers, as the active controller sees them. */
+/**
+ * Describes the metadata group and the brokers, as the active controller sees them. The reply is
+ * {@link QuorumDescribed}.
+ */
 export interface DescribeQuorum extends Request {
   readonly kind: 'describe-quorum'
 }
@@ -267,22 +285,22 @@ export interface QuorumMember {
   readonly member: MemberId
   readonly nodeId: NodeId
   readonly directoryId: string
-  /** End of what it holds durably; -1: not known. */
+  /** The member's durable end offset, or -1 if unknown. */
   readonly endOffset: number
-  /** How long ago the leader last heard from it; -1: not known. */
+  /** The time since the leader last heard from the member, or -1 if unknown. */
   readonly silentMs: number
 }
 
 export interface BrokerStatus extends BrokerImage {
-  /** Everything is being moved away from it. */
+  /** Whether all replicas are being moved off the broker. */
   readonly draining: boolean
-  /** It is about to stop. */
+  /** Whether the broker is shutting down. */
   readonly leaving: boolean
   readonly replicas: number
   readonly leaders: number
-  /** Replicas of it that are not in sync. */
+  /** The number of the broker's replicas that are out of sync. */
   readonly behind: number
-  /** How long ago the active controller last heard of it; -1: never. */
+  /** The time since the active controller last heard from the broker, or -1 if it never has. */
   readonly silentMs: number
 }
 
@@ -292,28 +310,28 @@ export interface QuorumDescribed extends Reply, Outcome {
   readonly term: Term
   readonly highWatermark: number
   readonly voters: readonly QuorumMember[]
-  /** Who only follows. */
+  /** The members that replicate the metadata log without voting. */
   readonly observers: readonly QuorumMember[]
   readonly brokers: readonly BrokerStatus[]
   readonly featureLevel: number
   readonly partitions: number
   readonly leaderless: number
-  /** Partitions with fewer replicas in sync than they are to have. */
+  /** The number of partitions with fewer in-sync replicas than assigned replicas. */
   readonly underReplicated: number
   readonly reassigning: number
 }
 
-/** The levels of features that a broker's program can work with, both inclusive. */
+/** The range of feature levels that a broker's version supports. Both ends are inclusive. */
 export interface FeatureRange {
   readonly min: number
   readonly max: number
 }
 
-/** What a broker says of itself. */
+/** A broker's description of itself. */
 export interface BrokerRegistration {
   /** The setting `node_id`. */
   readonly name: string
-  /** Of its data folder. */
+  /** The id of the broker's data folder. */
   readonly directoryId: string
   readonly host: string
   readonly port: number
@@ -323,7 +341,10 @@ export interface BrokerRegistration {
   readonly features: FeatureRange
 }
 
-/** From the links: a broker that belongs to no cluster yet, or whose folder is new, wants to become a member. Answered with {@link Joined}. */
+/**
+ * Relayed by the links actor when a broker asks to become a member, because it belongs to no cluster yet or has a new
+ * data folder. The reply is {@link Joined}.
+ */
 export interface Join extends Request {
   readonly kind: 'join'
   readonly body: BrokerRegistration
@@ -332,23 +353,29 @@ export interface Join extends Request {
 export interface Joined extends Reply, Outcome {
   readonly kind: 'joined'
   readonly clusterId: string
-  /** {@link noNode} with an error. */
+  /** The broker's node id, or {@link noNode} on error. */
   readonly nodeId: NodeId
-  /** 0 with an error. */
+  /** The broker's member id, or 0 on error. */
   readonly member: MemberId
-  /** The first voters of the metadata group: what its log means before it says otherwise. */
+  /** The first voters of the metadata group, which apply until its log holds another configuration. */
   readonly initialVoters: readonly MemberId[]
-  /** Everybody that is known, with addresses. */
+  /** All known members, with their addresses. */
   readonly peers: readonly PeerAddress[]
 }
 
-/** From the links of a thread, when they start: want all peers and groups, see `peers-changed` and `raft-groups-changed`. */
+/**
+ * Sent by a thread's links actor when it starts, to get all peers and Raft groups. See `peers-changed` and
+ * `raft-groups-changed`.
+ */
 export interface SubscribePeers extends Message {
   readonly kind: 'subscribe-peers'
   readonly actor: ActorId
 }
 
-/** From whoever stops this broker: hand its leaderships over. Answered with {@link BrokerLeft} when that is done, after `timeoutMs` at the latest. */
+/**
+ * Sent during shutdown, to hand over this broker's leaderships. The reply is {@link BrokerLeft}, sent when that is
+ * done, or after `timeoutMs`.
+ */
 export interface BrokerLeaving extends Request {
   readonly kind: 'broker-leaving'
   readonly timeoutMs: number
@@ -356,15 +383,16 @@ export interface BrokerLeaving extends Request {
 
 export interface BrokerLeft extends Reply {
   readonly kind: 'broker-left'
-  /** Partitions that this broker leads all the same; those that nobody else could lead are not counted. */
+  /** The number of partitions that this broker still leads, not counting those that no other broker could lead. */
   readonly partitionsLeft: number
-  /** Partitions that it led when it was asked first, and others lead now. */
+  /** The number of partitions that this broker has handed over since the first request. */
   readonly partitionsGiven: number
 }
 
 /**
- * Answered with {@link MetadataRead} when this broker knows, and has told its network actors, all that was committed before the question; or
- * with an error, if nobody can say at this moment what that is. Controllers ask the active one the same.
+ * The reply is {@link MetadataRead}, sent once this broker has replayed everything that was committed before the
+ * request, and has published it to its network actors. The reply has an error if the commit point cannot be confirmed
+ * at present. Controllers send the same request to the active controller.
  */
 export interface ReadMetadata extends Request {
   readonly kind: 'read-metadata'
@@ -376,60 +404,72 @@ export interface MetadataRead extends Reply, Outcome {
   readonly kind: 'metadata-read'
 }
 
-/** From a network actor that starts: wants the whole image ({@link MetadataImage}). Changes come to all of them unasked. */
+/**
+ * Sent by a network actor when it starts, to get the whole image ({@link MetadataImage}). Changes are pushed to all
+ * network actors.
+ */
 export interface SubscribeMetadata extends Request {
   readonly kind: 'subscribe-metadata'
 }
 
-/** Stands for the actor of a partition that has no replica here, or none yet. */
+/** The placeholder for the actor of a partition that has no running replica on this broker. */
 export const noActor = -1 as ActorId
-/** Stands for a node that is not known. */
+/** The placeholder for an unknown node. */
 export const noNode = -1 as NodeId
 
 export interface BrokerImage {
   readonly nodeId: NodeId
-  /** Its present data folder. */
+  /** The member id of the broker's current data folder. */
   readonly member: MemberId
   /** The setting `node_id`. */
   readonly name: string
-  /** Where clients reach it. */
+  /** The address for clients. */
   readonly host: string
   readonly port: number
-  /** Where other brokers reach it. */
+  /** The address for other brokers. */
   readonly raftHost: string
   readonly raftPort: number
   readonly rack: string | null
-  /** Where clients reach its threads one by one, on the same host, by index; left out: nowhere. */
+  /**
+   * The client port of each thread, on the same host, by thread index. Omitted if the threads have no ports of their
+   * own.
+   */
   readonly threadPorts?: readonly number[] | undefined
-  /** It has not been heard of for a while: it gets nothing new, and leads nothing that others can lead. */
+  /**
+   * Whether the broker's session has expired. A fenced broker gets no new work, and leads no partition that another
+   * broker can lead.
+   */
   readonly fenced: boolean
 }
 
 export interface ClusterImage {
   readonly brokers: readonly BrokerImage[]
-  /** The active controller, {@link noNode} when none is known. */
+  /** The active controller, or {@link noNode} if none is known. */
   readonly controller: NodeId
   readonly self: NodeId
-  /** What all brokers of the cluster understand, see docs/internals/controller.md. */
+  /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
   readonly featureLevel: number
 }
 
 export interface PartitionImage {
-  /** Takes the requests of the replica that runs here; {@link noActor}: none does. */
+  /** The actor of the local replica, or {@link noActor} if none is running. */
   readonly actor: ActorId
-  /** Of the leader that is known; 0 while the partition has had none yet. */
+  /** The term of the last known leader, or 0 if the partition has had none yet. */
   readonly term: Term
-  /** {@link noNode}: none is known. */
+  /** The leader, or {@link noNode} if none is known. */
   readonly leader: NodeId
-  /** Of that broker, where the partition runs; left out: not known, or clients cannot tell threads apart. */
+  /**
+   * The thread that runs the partition on the leader. Omitted if unknown, or if clients cannot connect to individual
+   * threads.
+   */
   readonly thread?: number | undefined
-  /** The preferred leader first. */
+  /** The replicas, preferred leader first. */
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
-  /** While a reassignment is under way: what `replicas` gains and loses by it. */
+  /** `adding` and `removing` list the replicas that a reassignment in progress adds and removes. */
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
-  /** Replicas on fenced brokers. */
+  /** The replicas on fenced brokers. */
   readonly offline: readonly NodeId[]
 }
 
@@ -438,40 +478,40 @@ export interface TopicImage {
   readonly id: TopicId
   readonly config: Readonly<Record<string, string>>
   readonly partitions: readonly PartitionImage[]
-  /** Undefined: no message group has had a message. */
+  /** The partition of each message group slot. Undefined until a message group has had a message. */
   readonly slots?: SlotTable | undefined
 }
 
-/** The answer to {@link SubscribeMetadata}. */
+/** The reply to {@link SubscribeMetadata}. */
 export interface MetadataImage extends Reply {
   readonly kind: 'metadata-image'
   readonly topics: readonly TopicImage[]
   readonly cluster: ClusterImage
 }
 
-/** From a controller that starts: the whole image, in place of whatever its predecessor said. */
+/** Sent by a controller that starts. The image replaces everything that its previous incarnation published. */
 export interface MetadataReplaced extends Message {
   readonly kind: 'metadata-replaced'
   readonly topics: readonly TopicImage[]
   readonly cluster: ClusterImage
 }
 
-/** A change of the image, in the order of the metadata log. Replaces topics by id. */
+/** A change to the image, sent in the order of the metadata log. Each topic replaces the one with the same id. */
 export interface MetadataChanged extends Message {
   readonly kind: 'metadata-changed'
   readonly topics: readonly TopicImage[]
   readonly deleted: readonly TopicId[]
-  /** Null: as it was. */
+  /** The new cluster image, or null if it is unchanged. */
   readonly cluster: ClusterImage | null
 }
 
-/** A create request has waited as long as it wanted to. */
+/** The timer message for a create request that has timed out. */
 export interface CreateExpired extends Message {
   readonly kind: 'create-expired'
   readonly creation: number
 }
 
-/** What any broker's controller takes from its own network actors; all but the last are answered by the active one. */
+/** The requests that a controller accepts from its own broker. The active controller handles all but the last two. */
 export type ControllerRequest =
   CreateTopics |
   CreateInternalTopic |

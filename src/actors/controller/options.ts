@@ -1,4 +1,4 @@
-/** What a controller is made with. */
+/** The options of a controller. */
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
@@ -12,28 +12,31 @@ import type { PartitionSpec } from './partition-spec.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 
-/** The metadata log lies among the partitions' logs, under an id that no topic can get. */
+/** The metadata log is stored among the partition logs, under an id that no topic can get. */
 export const metadataTopicId = '0'.repeat(31) + '1' as TopicId
 export const metadataGroupKey = `${metadataTopicId}-0` as RaftGroupKey
 
 /** Starts and removes partition actors; the supervisor behind it chooses their threads. */
 export interface Placer {
-  /** Posts `partitions-placed` or `placement-failed`. One that runs already is left alone. */
+  /**
+   * Starts the actors, and posts `partitions-placed` or `placement-failed`. An actor that is already running is left
+   * alone.
+   */
   place(topicId: TopicId, partitions: readonly PartitionSpec[]): Effect
-  /** Stops the actors, where there are any, and posts `partitions-stopped`: by then they say nothing more to anybody. Doing it again is no harm. */
+  /** Stops the actors, if any, and posts `partitions-stopped`, after which they send no more messages. Idempotent. */
   stop(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
-  /** Stops what still runs, removes the files, and posts `partitions-removed`. Doing it again is no harm. */
+  /** Stops any running actors, removes the files, and posts `partitions-removed`. Idempotent. */
   remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
 }
 
 export interface ControllerTiming {
-  /** Between two words to the active controller. */
+  /** The interval between beats to the active controller. */
   readonly beatMs: number
-  /** A broker that was not heard of for so long is fenced. */
+  /** A broker that is silent for this long is fenced. */
   readonly sessionMs: number
-  /** So long must a preferred leader have been able to lead before it is made the leader. */
+  /** How long a preferred leader must have been able to lead before it gets its partition back. */
   readonly balanceMs: number
-  /** A broker that hears of no active controller for so long takes clients with what it knows. */
+  /** A broker that finds no active controller for this long serves clients with the metadata that it has. */
   readonly controllerWaitMs: number
 }
 
@@ -46,7 +49,7 @@ export const controllerTiming: ControllerTiming = {
 
 export interface ControllerOptions {
   readonly replica: Replica
-  /** What that replica's log says: opened. */
+  /** The entries of the replica's log, already opened. */
   readonly entries: LogEntries<MetadataRecord, Metadata>
   readonly compaction: CompactionLimits
   readonly placer: Placer
@@ -54,31 +57,37 @@ export interface ControllerOptions {
   readonly groups: ActorId
   /** The network actors of all threads: each holds an image of the metadata. */
   readonly edges: readonly ActorId[]
-  /** The links to other brokers of all threads, that of this actor's own thread first. None: a broker alone, which nobody can join. */
+  /**
+   * The links actors of all threads, starting with the controller's own thread. Empty on a standalone broker, which no
+   * other broker can join.
+   */
   readonly peers: readonly ActorId[]
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly registration: BrokerRegistration
-  /** Of a broker whose threads clients can reach one by one. */
+  /** Set if clients can connect to this broker's threads individually. */
   readonly threads?: { readonly ports: readonly number[], readonly threadOf: (actor: ActorId) => number } | undefined
   /** The first voters of the metadata group, the same on all brokers. */
   readonly founders: readonly Founder[]
-  /** Where others were reached when this broker last knew, for the time before the metadata log says so. */
+  /** The last known addresses of the other brokers, used until the metadata log provides them. */
   readonly knownPeers: readonly PeerAddress[]
-  /** Asks these, and whoever else may know, to join, and posts `join-attempted`. Undefined: it became a member only now, so the others know where it is. */
+  /**
+   * Sends a join request to these peers and to any that discovery finds, and posts `join-attempted`. Undefined if this
+   * broker has only just joined, so that the others know its address.
+   */
   readonly comeBack: ((peers: readonly PeerAddress[]) => Effect) | undefined
   readonly random: RandomSource
   readonly defaultPartitions: number
   readonly defaultReplicas: number
-  /** How many voters the metadata group is to have. */
+  /** The desired number of voters in the metadata group. */
   readonly controllerVoters: number
-  /** Partitions of all topics together. */
+  /** The maximum number of partitions over all topics. */
   readonly partitionsMax: number
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   readonly shortageFor?: (partitions: number) => string | undefined
   readonly timing: ControllerTiming
-  /** Bytes of all partitions here, for who places new ones. */
+  /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */
   readonly usedBytes: () => number
   /** Writes a log line. */
   readonly note: (fields: Readonly<Record<string, unknown>>, text: string) => void

@@ -1,4 +1,4 @@
-/** What it takes to run a replica of a partition; travels from the controller to the thread that runs it. */
+/** Everything needed to run a replica of a partition. The controller sends it to the thread that runs the replica. */
 import type { MemberId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 
 export interface PartitionSpec {
@@ -6,12 +6,17 @@ export interface PartitionSpec {
   readonly topic: string
   readonly partition: PartitionIndex
   readonly config: Readonly<Record<string, string>>
-  /** Who votes while the log of the partition does not say otherwise. Empty: this replica comes later, or comes back. */
+  /**
+   * The voters until the partition's log holds a configuration. Empty if this replica was added later, or is returning.
+   */
   readonly initial: readonly MemberId[]
-  /** Who was to vote when the replica was placed. A spec is kept for restarts: who is to vote now comes with `partition-assigned`. */
+  /**
+   * The target voters when the replica was placed. A spec is reused for restarts, so the current target comes with
+   * `partition-assigned`.
+   */
   readonly voters: readonly MemberId[]
-  /** Exclusive: producers with lower ids may have written to a deleted topic of the same name. */
+  /** Producers with ids below this value may have written to a deleted topic of the same name. */
   readonly returningIdEnd: number
-  /** False: only a log that is there already is opened; otherwise the placement fails, and is tried again. */
+  /** Whether a new log may be created. If false and no log exists, the placement fails and is retried. */
   readonly mayBegin: boolean
 }

@@ -1,29 +1,35 @@
-/** Where the other brokers are reached: what the links of all threads are told, and whoever joins. */
+/** Tracks the addresses of the brokers, for the links actors of all threads and for brokers that join. */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress, PeersChanged } from '../../replica/link-messages.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 import type { MetadataState } from './metadata/state.ts'
 
-/** Longer than a broker waits before it says it again. */
+/** How long a reported address is kept. This is longer than a rejoining broker waits before it reports again. */
 const reportedTtlMs = 20_000
 
 export interface PeerListOptions {
   readonly self: MemberId
-  /** The links of all threads. */
+  /** The links actors of all threads. */
   readonly links: readonly ActorId[]
-  /** As it is committed. */
+  /** The committed metadata. */
   readonly state: MetadataState
   readonly known: readonly PeerAddress[]
 }
 
 export class PeerList {
   readonly #options: PeerListOptions
-  /** Of members that the committed metadata does not know, or not yet: from the last run, and from entries that may be taken back. */
+  /**
+   * Addresses for members that are not in the committed metadata. They come from the previous run and from uncommitted
+   * entries.
+   */
   readonly #hints = new Map<MemberId, PeerAddress>()
-  /** Where members have said themselves that they are, or the active controller has: for a while that counts more than a log that may be old. */
+  /**
+   * Addresses reported by the members themselves or by the active controller. For a while they override the log, which
+   * may be stale.
+   */
   readonly #reported = new Map<MemberId, { readonly peer: PeerAddress, readonly until: number }>()
-  /** What the links were told last, as text. */
+  /** The peer list that was last sent to the links actors, as JSON. */
   #lastSent = ''
 
   constructor (options: PeerListOptions) {
@@ -31,27 +37,36 @@ export class PeerList {
     for (const peer of options.known) this.#hints.set(peer.member, peer)
   }
 
-  /** A record that stands in the log, committed or not: a wrong address costs a few attempts to connect, none at all the whole cluster. */
+  /**
+   * Takes an address from a log record, even an uncommitted one. A wrong address costs a few connection attempts, but a
+   * missing one can stall the whole cluster.
+   */
   hint (record: MetadataRecord): void {
     if (record.kind !== 'broker-registered') return
     const { member, nodeId, raftHost: host, raftPort: port } = record
     this.#hints.set(member, { member, nodeId, host, port })
   }
 
-  /** What was said over a connection of the asker's own, before the log can say it: without it brokers that have all moved could elect nobody. */
+  /**
+   * Takes addresses from a join request or response, before the log has them. Without this, brokers whose addresses
+   * have all changed could not elect a leader.
+   */
   learn (peers: readonly PeerAddress[], out: Outbox, now: number): void {
     for (const peer of peers) this.#reported.set(peer.member, { peer, until: now + reportedTtlMs })
     this.tell(out)
   }
 
-  /** What is true is in the log by now. */
+  /** Drops expired reports. A correct address has reached the log by then. */
   expire (out: Outbox, now: number): void {
     if (this.#reported.size === 0) return
     for (const [member, { until }] of this.#reported) if (until <= now) this.#reported.delete(member)
     this.tell(out)
   }
 
-  /** Everybody, this broker too, by ascending member. Founders that have not registered are where they were expected. */
+  /**
+   * Returns all members, including this broker, by ascending member id. A founder that has not registered keeps its
+   * last known address.
+   */
   all (): PeerAddress[] {
     const { state } = this.#options
     const peers = new Map<MemberId, PeerAddress>()
@@ -63,7 +78,7 @@ export class PeerList {
     return [...peers.values()].filter(({ host }) => host !== '').toSorted((a, b) => a.member - b.member)
   }
 
-  /** Tells the links of all threads what has changed. */
+  /** Sends the peer list to the links actors of all threads, if it has changed. */
   tell (out: Outbox): void {
     const { links } = this.#options
     this.#forgetKnown()
@@ -75,12 +90,12 @@ export class PeerList {
     for (const actor of links) out.tell<PeersChanged>(actor, { kind: 'peers-changed', peers })
   }
 
-  /** Links that begin anew. */
+  /** Sends the peer list to a links actor that has just started. */
   sendAllTo (links: ActorId, out: Outbox): void {
     out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others() })
   }
 
-  /** Once the log has come to what was heard, it counts again: what it says next is newer. */
+  /** Drops the reports that the log has caught up with, because any later address in the log is newer. */
   #forgetKnown (): void {
     for (const { member, raftHost, raftPort } of this.#options.state.brokers.values()) {
       const reported = this.#reported.get(member)?.peer

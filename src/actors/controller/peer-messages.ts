@@ -1,12 +1,15 @@
-/** What controllers of different brokers tell each other, as the body of `controller-out` and `controller-in`. Every one may be lost, late or doubled. */
+/**
+ * The messages between the controllers of different brokers, sent as the body of `controller-out` and `controller-in`.
+ * Any of them may be lost, delayed or duplicated.
+ */
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
 import type { LeaderReport } from './leaders-table.ts'
 
-/** A request that came to a controller which is not the active one. Answered with {@link ForwardReply}. */
+/** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */
 export interface Forward extends Message {
   readonly kind: 'forward'
-  /** Of the asker's controller: a number of its own for each of its lives, so that it does not take an answer for an earlier one. */
+  /** The incarnation of the forwarding controller, so that it can ignore replies to an earlier incarnation. */
   readonly life: number
   readonly number: number
   /** A request without `replyTo` and `correlation`. */
@@ -19,30 +22,35 @@ export interface ForwardReply extends Message {
   readonly number: number
   /** A reply without `correlation`. */
   readonly reply: Message
-  /** What the answer tells of is in the log below this. */
+  /** The log entries that the reply depends on are below this offset. */
   readonly endOffset: Offset
 }
 
-/** To all others: who leads the partitions that the sender's broker leads. Some, or all of them in several messages. */
+/**
+ * Announces some of the partitions that the sender leads to the other brokers. A full list may take several messages.
+ */
 export interface LeadersAnnounced extends Message {
   readonly kind: 'leaders-told'
   readonly leaders: readonly LeaderReport[]
-  /** Where clients reach the sender's threads one by one, by index; left out: nowhere. */
+  /**
+   * The client port of each of the sender's threads, by thread index. Omitted if the threads have no ports of their
+   * own.
+   */
   readonly threadPorts?: readonly number[] | undefined
 }
 
-/** To the active controller, about every second. */
+/** The liveness signal that a broker sends to the active controller about every second. */
 export interface BrokerBeat extends Message {
   readonly kind: 'broker-beat'
-  /** It is about to stop. */
+  /** Whether the broker is shutting down. */
   readonly leaving: boolean
-  /** It knows what the metadata log says, and takes requests. */
+  /** Whether the broker has caught up with the metadata log and accepts requests. */
   readonly ready: boolean
-  /** On its disk. */
+  /** The size of all partitions on the broker. */
   readonly bytes: number
 }
 
-/** From the active controller to the one whose broker leads these partitions: hand them over. */
+/** The active controller tells the broker that leads these partitions to hand them over. */
 export interface HandOver extends Message {
   readonly kind: 'hand-over'
   readonly partitions: ReadonlyArray<
@@ -50,7 +58,10 @@ export interface HandOver extends Message {
   >
 }
 
-/** From the active controller to one whose broker has replicas of these partitions: their leader, of that term, cannot be reached; lead them. */
+/**
+ * The active controller tells a follower to take over these partitions, because their leader in the given term is
+ * unreachable.
+ */
 export interface TakeOverRequest extends Message {
   readonly kind: 'take-over'
   readonly partitions: ReadonlyArray<

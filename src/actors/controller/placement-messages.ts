@@ -1,8 +1,8 @@
-/** What the controller hears of the partition actors that it has placed, stopped and removed. */
+/** The messages that tell the controller the outcome of placing, stopping and removing partition actors. */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 
-/** The supervisor's answer to a placement that the controller asked for; actors in the order of the partitions that it asked for. */
+/** The supervisor's reply to a placement. `actors` is in the order of the requested partitions. */
 export interface PartitionsPlaced extends Message {
   readonly kind: 'partitions-placed'
   readonly topicId: TopicId
@@ -17,7 +17,7 @@ export interface PlacementFailed extends Message {
   readonly reason: string
 }
 
-/** Actors of partitions that may have to go are stopped, or could not be. */
+/** Reports whether the actors of unassigned partitions were stopped. */
 export interface PartitionsStopped extends Message {
   readonly kind: 'partitions-stopped'
   readonly topicId: TopicId
@@ -25,7 +25,7 @@ export interface PartitionsStopped extends Message {
   readonly stopped: boolean
 }
 
-/** The files of partitions that were to go are removed, or could not be. */
+/** Reports whether the files of unassigned partitions were removed. */
 export interface PartitionsRemoved extends Message {
   readonly kind: 'partitions-removed'
   readonly topicId: TopicId

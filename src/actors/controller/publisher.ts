@@ -1,6 +1,6 @@
 /**
- * Keeps the network actors' copies of the metadata current. A change is published at the end of the turn, as many come together, or just
- * before the answer to who asked for it.
+ * Keeps the network actors' copies of the metadata current. Changes are batched until the end of the turn, or published
+ * just before the reply to the request that caused them.
  */
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -26,7 +26,10 @@ export class Publisher {
   #deleted: TopicId[] = []
   #clusterChanged = false
   #begun = false
-  /** Edges that asked too early, by their id: a listener that opened now would meet clients that nobody can serve yet. */
+  /**
+   * The subscriptions that arrived before `begin`, by network actor. They wait, because a listener that opened now
+   * would accept clients that the broker cannot serve yet.
+   */
   readonly #early = new Map<ActorId, SubscribeMetadata>()
 
   constructor (options: PublisherOptions) {
@@ -37,7 +40,7 @@ export class Publisher {
     return this.#begun
   }
 
-  /** What is known now may be told to clients. */
+  /** Starts publishing, once the metadata may be served to clients. */
   begin (out: Outbox): void {
     this.#begun = true
     this.#forgetChanges()

@@ -1,4 +1,7 @@
-/** How brokers get their numbers: a node id for each `node_id`, once and for ever, and a member id for each data folder of it. */
+/**
+ * Assigns ids to brokers: a permanent node id for each `node_id` setting, and a member id for each data folder of the
+ * node.
+ */
 import { hostPattern } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/domain/ids.ts'
@@ -6,7 +9,10 @@ import { noNode, type BrokerRegistration, type FeatureRange } from './messages.t
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
 
-/** From a broker's own controller: it is the member that it was told to be, and this is what it is like now. Answered with `joined`. */
+/**
+ * Sent by a broker's controller, to register its current details under the ids that it already has. The reply is
+ * `joined`.
+ */
 export interface RegisterBroker {
   readonly kind: 'register-broker'
   readonly nodeId: NodeId
@@ -17,27 +23,30 @@ export interface RegisterBroker {
 export interface RegistrationDecided {
   readonly errorCode: number
   readonly errorMessage: string | null
-  /** {@link noNode} with an error. */
+  /** The broker's node id, or {@link noNode} on error. */
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** Undefined: everything is known already, or refused. */
+  /** The record to write. Undefined if the registration is unchanged or rejected. */
   readonly record: BrokerRegistered | undefined
 }
 
 export interface RegistrationContext {
   readonly state: MetadataState
-  /** It has been heard of within its session. */
+  /** Whether the broker's session has not expired. */
   readonly isReachable: (broker: BrokerState) => boolean
 }
 
-/** A broker that wants to become a member, or wants to know which one it is: asking twice gives the same ids. */
+/**
+ * Decides the request of a broker that wants to become a member, or to look up its ids. A repeated request gets the
+ * same ids.
+ */
 export function decideJoin (
   body: BrokerRegistration,
   { state, isReachable }: RegistrationContext
 ): RegistrationDecided {
   const problem = bodyProblem(body, state)
   if (problem !== undefined) return problem
-  // The folder says who it is, whatever it is called by now.
+  // The data folder identifies the broker, even if its name has changed.
   const member = memberWith(body.directoryId, state)
   if (member !== undefined) {
     return decideRegistration(
@@ -51,7 +60,7 @@ export function decideJoin (
   return registered(body, nodeId, state.memberNext, undefined)
 }
 
-/** A broker that has its ids says where it is reached now. */
+/** Decides the registration of a broker that already has its ids and reports its current address. */
 export function decideRegistration (
   { body, nodeId, member }: RegisterBroker,
   { state, isReachable }: RegistrationContext
@@ -65,18 +74,18 @@ export function decideRegistration (
       `this cluster knows no broker with node ${nodeId}, member ${member} and the data folder of ${body.name}`
     )
   }
-  // The folder says who it is; its name may be another one than before, but nobody else's.
+  // The data folder identifies the broker. Its name may change, but not to the name of another node.
   const owner = state.nodeByName(body.name)
   if (owner !== undefined && owner !== nodeId) {
     return rejection(ErrorCode.DUPLICATE_RESOURCE, `the node_id ${body.name} belongs to node ${owner}`)
   }
   const broker = state.brokers.get(nodeId)
   if (broker === undefined || broker.member === member) return registered(body, nodeId, member, broker)
-  // An earlier folder of the node comes back, while the one that replaced it is there.
+  // An earlier data folder of the node has returned. It is rejected while the folder that replaced it is running.
   return isReachable(broker) ? collision(body) : registered(body, nodeId, member, undefined)
 }
 
-/** What strangers send is looked at before anything believes it. */
+/** Whether a registration is well formed. It comes from the network, so it is validated before use. */
 function isSound (
   { name, directoryId, host, port, raftHost, raftPort, rack, features }: {
     readonly [Field in keyof BrokerRegistration]: unknown
@@ -97,19 +106,22 @@ function bodyProblem (body: BrokerRegistration, { featureLevel }: MetadataState)
   return problem === undefined ? undefined : rejection(ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 
-/** Why a broker cannot work in a cluster at this feature level. */
+/** Returns why a broker cannot work at this feature level, or undefined if it can. */
 function levelProblem ({ name, features: { min, max } }: BrokerRegistration, level: number): string | undefined {
   return min <= level && level <= max
     ? undefined
     : `broker ${name} works at feature levels ${min} to ${max}; the cluster is at ${level}`
 }
 
-/** The cluster has finalized a feature level that this program does not know: what is written since may mean what it cannot guess. */
+/**
+ * The cluster has finalized a feature level that this version does not support, so the broker cannot interpret later
+ * records.
+ */
 export class TooOld extends Error {
   override name = 'TooOld'
 }
 
-/** @throws TooOld  by this record the broker cannot work in its cluster any more */
+/** @throws TooOld  if the record raises the feature level beyond what this broker supports */
 export function assertFit (record: MetadataRecord, body: BrokerRegistration): void {
   if (record.kind === 'feature-finalized') assertLevel(record.level, body)
 }
@@ -122,13 +134,13 @@ export function assertLevel (level: number, body: BrokerRegistration): void {
   }
 }
 
-/** Whose data folder it is, or was. */
+/** Returns the member, current or retired, that has this data folder. */
 export function memberWith (directoryId: string, state: MetadataState): MemberId | undefined {
   for (const [member, known] of state.members) if (known.directoryId === directoryId) return member
   return undefined
 }
 
-/** @param broker  as it is known, when nothing but what it says of itself may have changed */
+/** @param broker  the existing registration, if it is for the same member */
 function registered (
   body: BrokerRegistration,
   nodeId: NodeId,
@@ -154,7 +166,7 @@ function registered (
       raftPort,
       rack,
       features: { min: features.min, max: features.max },
-      // Its first beat ends that: one that has but been given its ids runs nothing yet.
+      // A new member starts fenced, because it runs nothing yet. Its first ready beat unfences it.
       fenced: broker?.fenced ?? true
     }
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }
@@ -171,7 +183,7 @@ function rejection (errorCode: number, errorMessage: string): RegistrationDecide
   return { errorCode, errorMessage, nodeId: noNode, member: 0 as MemberId, record: undefined }
 }
 
-/** Whether a broker's registration says what it says of itself now. */
+/** Whether a broker's stored registration matches its current member id and details. */
 export function isCurrent (broker: BrokerState | undefined, member: MemberId, body: BrokerRegistration): boolean {
   return broker !== undefined && broker.member === member &&
     registered(body, broker.nodeId, member, broker).record === undefined

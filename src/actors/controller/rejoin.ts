@@ -1,6 +1,6 @@
 /**
- * A broker that starts with its folder and hears of no leader: the others may look for it where it was before, or not at all any more. It asks
- * to join, again and again, until it hears one.
+ * Reconnects a restarted broker that hears from no leader. The other brokers may be trying its old address, or may have
+ * stopped trying, so it repeats a join request until it hears from a leader.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
@@ -10,12 +10,12 @@ import type { ControllerOptions } from './options.ts'
 
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
 
-/** What came of asking everybody once. */
+/** The outcome of one round of join requests. */
 export interface JoinAttempted extends Message {
   readonly kind: 'join-attempted'
-  /** Where everybody is, by the active controller's word; none: nobody could say. */
+  /** The addresses of all members according to the active controller. Empty if no request succeeded. */
   readonly peers: readonly PeerAddress[]
-  /** Why the place is not this broker's any more. */
+  /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
 }
 
@@ -25,7 +25,7 @@ export class Rejoin {
   #isInFlight = false
   #dueAt = 0
   #attempts = 0
-  /** The cluster has given the place of this broker to another folder, or to nobody: what is known here is not the cluster's word any more. */
+  /** Set when the cluster has replaced or unregistered this data folder. The local metadata must then not be served. */
   #rejection: string | undefined
 
   constructor (options: Pick<ControllerOptions, 'comeBack' | 'note'>) {
@@ -37,7 +37,7 @@ export class Rejoin {
     return this.#rejection !== undefined
   }
 
-  /** @param isBack  a leader is known, and what it has committed */
+  /** @param isBack  whether this broker knows a leader and has caught up with its commits */
   tick (isBack: boolean, peers: () => readonly PeerAddress[], out: Outbox, now: number): void {
     this.#isBack ||= isBack
     if (this.#isBack || this.#isInFlight || now < this.#dueAt) return
@@ -54,7 +54,7 @@ export class Rejoin {
         'the cluster does not take this broker back: it serves nobody until it does'
       )
     }
-    // Nobody in reach says nothing: then the last word counts.
+    // If no broker gave a definite response, the previous outcome stands.
     if (peers.length > 0 || rejection !== undefined) this.#rejection = rejection
   }
 }

@@ -1,4 +1,4 @@
-/** Where an answer goes, and what an answer is that says no to everything that was asked. */
+/** The types of the active controller's requests and replies, and the replies that reject a whole request. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -16,13 +16,19 @@ import type { RegisterBroker } from './registration.ts'
 
 type Plain<M> = M extends unknown ? Omit<M, 'replyTo' | 'correlation'> : never
 
-/** What only the active controller can do, without the address of who asked: it may be on another broker. */
+/**
+ * A request that only the active controller can handle. It has no reply address, because the requester may be on
+ * another broker.
+ */
 export type ActiveRequest =
   Plain<Exclude<ControllerRequest, BrokerLeaving | SubscribeMetadata>> |
   RegisterBroker |
   OpenGroups
 
-/** To a request that this program does not know, so it knows no answer to it either. Whoever asked makes one of it. */
+/**
+ * The reply to a request kind that this version does not know. The forwarding controller converts it into the proper
+ * rejection.
+ */
 export interface NotKnown {
   readonly kind: 'not-known'
   readonly errorCode: number
@@ -34,12 +40,12 @@ export type PlainReply =
   GroupsOpened |
   NotKnown
 
-/** Answers a request, once. */
+/** Sends the reply to a request. Call it once. */
 export type Respond = (reply: PlainReply, out: Outbox) => void
 
 export const zeroId = '0'.repeat(32) as TopicId
 
-/** The answer to a request of which nothing is done. */
+/** Returns the reply that rejects a whole request. */
 export function rejection (request: ActiveRequest, errorCode: number, errorMessage: string): PlainReply {
   const problem = { errorCode, errorMessage }
   switch (request.kind) {
@@ -116,7 +122,7 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
   }
 }
 
-/** To what a newer program has forwarded. */
+/** Returns the reply to an unknown request that a newer version has forwarded. */
 export function notKnown ({ kind }: { readonly kind: string }): NotKnown {
   return {
     kind: 'not-known',

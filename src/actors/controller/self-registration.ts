@@ -1,4 +1,7 @@
-/** How this broker appears to the active controller: that it is there, every second, and what it is like, whenever that is not known. */
+/**
+ * Represents this broker to the active controller. It builds the beats, and registers the broker whenever its
+ * registration is missing or outdated.
+ */
 import type { Respond } from './replies.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
@@ -7,10 +10,10 @@ import { isCurrent, type RegisterBroker } from './registration.ts'
 
 export class SelfRegistration {
   readonly #options: ControllerOptions
-  /** As it is committed. */
+  /** The committed metadata. */
   readonly #state: MetadataState
   #lastWarning: string | null = null
-  /** It is about to stop. */
+  /** Whether this broker is shutting down. */
   leaving = false
 
   constructor (options: ControllerOptions, state: MetadataState) {
@@ -18,18 +21,24 @@ export class SelfRegistration {
     this.#state = state
   }
 
-  /** What the cluster knows under its number is it, and no earlier folder of it. */
+  /** Whether the cluster's registration for this node names the current data folder, and not an earlier one. */
   get isMember (): boolean {
     const { nodeId, member } = this.#options
     return this.#state.memberOf(nodeId) === member
   }
 
-  /** It knows what had been committed by the time it began to listen, and what was decided about itself; and the cluster knows its feature levels. */
+  /**
+   * Whether this broker has caught up with what was committed when it started, and is registered with its current data
+   * folder and feature levels.
+   */
   get isReady (): boolean {
     return this.#options.replica.established && this.isMember && this.#isLevelKnown
   }
 
-  /** Before an upgraded broker counts as live, the active controller has to know that it is one: see `Active.beat`. A founder may not have registered yet. */
+  /**
+   * Whether the registration shows this broker's feature levels. The active controller must know of an upgrade before
+   * it unfences the broker; see `Active.beat`. A founder may not have registered yet.
+   */
   get #isLevelKnown (): boolean {
     const { nodeId, registration } = this.#options
     const known = this.#state.brokers.get(nodeId)
@@ -44,7 +53,10 @@ export class SelfRegistration {
     return { kind: 'broker-beat', leaving: this.leaving, ready: this.isReady, bytes: this.#options.usedBytes() }
   }
 
-  /** Registers, unless what is registered is true. It is asked for with each beat, as the request may be lost; twice does no more than once. */
+  /**
+   * Registers this broker, unless its registration is current. Called with every beat, because the request may be lost.
+   * The request is idempotent.
+   */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
     const { nodeId, member, registration, note } = this.#options
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)

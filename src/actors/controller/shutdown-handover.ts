@@ -1,6 +1,7 @@
 /**
- * A broker that is about to stop hands over what it leads, so that its clients lose milliseconds and no election. Some at a time, again
- * and again until nothing is left that somebody else could lead, or the time is up: it stops then all the same.
+ * Hands over a broker's leaderships before it shuts down, so that its clients wait milliseconds instead of an election
+ * timeout. It transfers some partitions in each step, until none is left that another broker could lead. At the
+ * deadline the broker stops regardless.
  */
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/domain/ids.ts'
@@ -12,11 +13,13 @@ import type { TransferLeader } from '../../replica/placement-messages.ts'
 import type { Replica } from '../../replica/replica.ts'
 
 const stepMs = 100
-/** Partitions that change hands in one step. */
+/** The maximum number of transfers that one step starts. */
 const stepPartitionsMax = 200
-/** Who was asked to hand over is asked again after this long: asking again at once would only keep it from writing. */
+/**
+ * The delay before a transfer is requested again. An immediate retry would only keep the leader from accepting writes.
+ */
 const askAgainMs = 1500
-/** Stands for the metadata group among the partitions. */
+/** The key of the metadata group in `#requestedAt`. */
 const metadataKey = ''
 
 export interface ShutdownHandoverStep extends Message {
@@ -29,7 +32,7 @@ export interface DepartureParts {
   readonly replica: Replica
   readonly leaders: LeadersTable
   readonly replicas: LocalReplicas
-  /** Another broker that is there, and not about to stop. */
+  /** Whether another broker is reachable and not shutting down. */
   readonly mayLead: (member: MemberId) => boolean
 }
 
@@ -40,14 +43,14 @@ export class ShutdownHandover {
   #begun = false
   #over = false
   #ledAtFirst = 0
-  /** When each partition was last asked to hand over. */
+  /** The time when each partition was last asked to hand over. */
   readonly #requestedAt = new Map<string, number>()
 
   constructor (parts: DepartureParts) {
     this.#parts = parts
   }
 
-  /** The broker is about to stop; that is never taken back. */
+  /** Whether the shutdown has begun. It cannot be cancelled. */
   get begun (): boolean {
     return this.#begun
   }
@@ -82,7 +85,7 @@ export class ShutdownHandover {
     return [...leaders.ledBy(self)].length
   }
 
-  /** @returns how many partitions are led here that somebody else could lead */
+  /** @returns the number of partitions led here that another broker could lead */
   #handOver (out: Outbox, now: number): number {
     const { self, leaders, replicas } = this.#parts
     const given = new Map<MemberId, number>()
@@ -111,7 +114,7 @@ export class ShutdownHandover {
     return best
   }
 
-  /** @returns whether the metadata group is led here, and somebody else could lead it */
+  /** @returns whether this broker leads the metadata group and another broker could lead it */
   #handOverMetadata (out: Outbox, now: number): boolean {
     const { self, replica, mayLead } = this.#parts
     if (replica.role !== 'leader') return false

@@ -1,11 +1,14 @@
-/** What the groups of a coordinator take together, beside what they may. Each part counts what it keeps; the coordinator refuses what would go too far. */
+/**
+ * Tracks the resources that a coordinator's groups use, against their limits. Each component counts what it stores, and
+ * the coordinator rejects requests that would exceed a limit.
+ */
 import type { GroupConfig } from './group-config.ts'
 
 export class Usage {
   groups = 0
   bytes = 0
   committedPartitions = 0
-  /** Also those that only know their id. */
+  /** The number of members, including invited ones, which have only been told their id. */
   members = 0
 
   change (by: Readonly<Usage>, sign: 1 | -1): void {
@@ -18,13 +21,13 @@ export class Usage {
 
 export class Budget {
   readonly config: GroupConfig
-  /** What groups with members or newcomers take beyond what is committed of them. */
+  /** The usage of groups with members or invited members, beyond their committed state. */
   readonly live = new Usage()
-  /** Decided and not committed: until then all of it counts as new. */
+  /** The usage of entries that are proposed but not committed. Until the commit, each entry's growth counts in full. */
   readonly undecided = new Usage()
   readonly #saved: { readonly usage: Readonly<Usage> }
 
-  /** @param saved  what is committed */
+  /** @param saved  the committed state */
   constructor (config: GroupConfig, saved: { readonly usage: Readonly<Usage> }) {
     this.config = config
     this.#saved = saved
@@ -40,7 +43,9 @@ export class Budget {
     return this.#saved.usage.committedPartitions + this.undecided.committedPartitions
   }
 
-  /** What does not grow always fits: members of a full partition can still rebalance. */
+  /**
+   * Whether `bytes` more fit. A change without growth always fits, so groups in a full partition can still rebalance.
+   */
   hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
   }

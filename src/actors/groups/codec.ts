@@ -1,10 +1,13 @@
-/** How commits of offsets and heartbeats look in a ring. All other messages about groups are rare, or mostly bytes: they travel as MessagePack. */
+/**
+ * The binary ring encoding of offset commits and heartbeats. All other group messages are rare or consist mostly of
+ * bytes, so they use MessagePack.
+ */
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'
 
-/** What both requests begin with: replyTo u32 | correlation u32 | generation i32 | group | member | instance */
+/** The common prefix of both requests: replyTo u32 | correlation u32 | generation i32 | group | member | instance */
 type Sender = Omit<Heartbeat, 'kind'>
 
 const senderBytes = ({ groupId, memberId, instanceId }: Sender): number =>
@@ -56,7 +59,7 @@ const heartbeatTaken: MessageCodec<HeartbeatTaken> = {
   })
 }
 
-/** The sender | topics: id | partitions: index i32 | offset f64 | leader epoch i32 | metadata */
+/** sender prefix | topics: id | partitions: index i32 | offset f64 | leader epoch i32 | metadata */
 const offsetCommit: MessageCodec<OffsetCommit> = {
   kind: 'offset-commit',
   code: 20,

@@ -1,24 +1,25 @@
 /**
- * What one group has committed: an offset for each partition. A coordinator keeps up to a million of them, so a topic's are numbers in one
- * array, three for each partition, by ascending partition; metadata, which few clients use, lies beside it.
+ * The committed offsets of one group. A coordinator keeps up to a million offsets, so each topic stores them in one
+ * array of numbers: three per partition, by ascending partition. Offset metadata, which few clients use, is stored
+ * separately.
  */
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
 import type { Usage } from './budget.ts'
 
-/** What an offset costs besides its metadata: an estimate. */
+/** The estimated memory cost of an offset, excluding its metadata. */
 export const offsetBytes = 32
-/** What a topic of a group costs besides its offsets. */
+/** The estimated memory cost of a topic in a group, excluding its offsets. */
 const topicBytes = 256
-/** Partition, offset, leader epoch. */
+/** The numbers per row: partition, offset and leader epoch. */
 const width = 3
 
 interface TopicOffsets {
-  /** When the last commit to any of its partitions was. */
+  /** The time of the last commit to any partition of the topic. */
   at: number
   readonly rows: number[]
-  /** By partition, where it is not empty. */
+  /** The offset metadata by partition. Empty metadata is not stored. */
   notes: Map<number, string> | undefined
 }
 
@@ -40,7 +41,7 @@ export class CommittedOffsets {
   get isEmpty (): boolean {
     return this.#topics.size === 0
   }
-  /** Its part of the usage. */
+  /** The bytes that these offsets add to the usage. */
   get bytes (): number {
     let bytes = 0
     for (const { rows, notes } of this.#topics.values()) {
@@ -60,7 +61,7 @@ export class CommittedOffsets {
     return count
   }
 
-  /** Undefined: nothing is committed there. */
+  /** Returns the size of the metadata committed for a partition, or undefined if the partition has no offset. */
   metadataBytes (id: TopicId, partition: number): number | undefined {
     const topic = this.#topics.get(id)
     if (topic?.rows[find(topic.rows, partition)] !== partition) return undefined
@@ -118,7 +119,7 @@ export class CommittedOffsets {
     return idle
   }
 
-  /** Deletes the topic's offsets unless there was another commit than the one at `at`. */
+  /** Deletes the topic's offsets, unless there has been another commit since the one at `at`. */
   expire (id: TopicId, at: number): void {
     if (this.#topics.get(id)?.at === at) this.deleteTopic(id)
   }
@@ -127,7 +128,7 @@ export class CommittedOffsets {
     for (const id of [...this.#topics.keys()]) this.deleteTopic(id)
   }
 
-  /** Answers for the asked partitions, or for all that there are if `requested` is null. */
+  /** Returns the offsets of the requested partitions, or all offsets if `requested` is null. */
   fetch (requested: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
     const topics = requested ??
       Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
@@ -185,7 +186,7 @@ export class CommittedOffsets {
 
 const bytesOf = (metadata = ''): number => Buffer.byteLength(metadata)
 
-/** Where the partition's row begins, or would begin. */
+/** Returns the index at which the partition's row starts, or would be inserted. */
 function find (rows: readonly number[], partition: number): number {
   let start = 0
   let end = rows.length / width

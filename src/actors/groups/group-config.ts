@@ -1,41 +1,51 @@
-/** How long groups wait, and how much memory all of them together may take. */
+/** The timeouts of consumer groups, and the limits on their memory. */
 export interface GroupConfig {
   /**
-   * How long the first member of an empty group is kept waiting for others, started anew by each that comes.
-   * Apache Kafka waits 3000. A short wait lets a lone consumer start at once, and still gathers members that start together.
+   * How long the first member of an empty group waits for others. Each new member extends the wait. Apache Kafka waits
+   * 3000 ms. A short wait lets a lone consumer start at once, and still gathers members that start together.
    */
   readonly initialRebalanceDelayMs: number
   readonly sessionTimeoutMinMs: number
   readonly sessionTimeoutMaxMs: number
-  /** How long a newcomer's first JoinGroup may wait: it cannot send heartbeats yet, so only this removes one that went away. */
+  /**
+   * How long a new member's first JoinGroup may wait. The member cannot send heartbeats yet, so only this timeout
+   * removes it if it dies.
+   */
   readonly newMemberJoinTimeoutMs: number
   /**
-   * How long a rebalance waits for a newcomer that was told its id. Apache Kafka waits for the whole session, in which no member reads: for
-   * nothing if the client asked twice and uses the second id only, as librdkafka may.
+   * How long a rebalance waits for an invited member, which has been told its id but has not joined with it. Apache
+   * Kafka waits for the whole session, during which no member consumes. That wait is wasted if the client asked twice
+   * and uses only the second id, as librdkafka may.
    */
   readonly newcomerAwaitedMs: number
   readonly groupsMax: number
-  /** In one group, members that have only been told their id not counted; of those there may be as many again. */
+  /** The maximum number of members per group. The same limit applies separately to invited members. */
   readonly membersMax: number
-  /** Over all groups, those that have only been told their id too. */
+  /** The maximum number of members over all groups, including invited members. */
   readonly allMembersMax: number
-  /** Of what all groups keep: names, members' metadata and assignments, offsets with their metadata. */
+  /** The maximum size of all groups together: names, member metadata, assignments, and offsets with their metadata. */
   readonly bytesMax: number
-  /** Of what one step of a group puts into the log: its members with their metadata, an assignment, or a commit. */
+  /**
+   * The maximum size of the log entry for one step of a group: its members with their metadata, an assignment, or an
+   * offset commit.
+   */
   readonly entryBytesMax: number
   readonly offsetMetadataBytesMax: number
-  /** Partitions with a committed offset, over all groups. */
+  /** The maximum number of partitions with a committed offset, over all groups. */
   readonly committedPartitionsMax: number
-  /** Requests for groups that wait for the log. */
+  /** The maximum number of requests that wait while their groups wait for the log. */
   readonly waitingMax: number
-  /** An empty group goes this long after its last member or commit, and up to a minute: the first when it has committed nothing. */
+  /**
+   * How long an empty group without offsets is kept after its last member or commit. For a group with offsets,
+   * `offsetsRetentionMs` applies. Removal may take up to a minute longer.
+   */
   readonly emptyRetentionMs: number
   readonly offsetsRetentionMs: number
 }
 
 /**
- * `bytesMax` of the groups in one partition of their topic. A replica that lacks them gets all as one message, and brokers send each other
- * 32 MiB at most.
+ * The `bytesMax` for the groups in one partition of `__consumer_offsets`. A replica that needs a snapshot gets all
+ * groups in one message, and messages between brokers are limited to 32 MiB.
  */
 export const partitionBytesMax = 16 * 1024 * 1024
 

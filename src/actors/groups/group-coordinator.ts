@@ -1,13 +1,15 @@
 /**
- * Coordinates the consumer groups of one {@link GroupTable}, as long as it may decide there. It finds the group a message is about, sees that
- * all groups together keep within bounds, and answers what concerns several groups; what happens inside one is in {@link Group}.
+ * Coordinates the consumer groups of one {@link GroupTable} while its replica leads. It routes each message to its
+ * group, enforces the limits over all groups, and serves the requests that concern several groups. The protocol within
+ * one group is in {@link Group}.
  *
  * ```
- *   request ──▶ Group: one step, at once ──▶ entries? ── no ──▶ its answers leave
- *                  ▲                            └─ yes ─▶ decide ───── committed ──▶ its answers leave, the group goes on
- *                  └── what comes meanwhile waits ◀──────────┘   └──── lost ──▶ all who wait go to the next coordinator
+ *   request ──▶ Group: one step, at once ──▶ entries? ── no ──▶ send the replies
+ *                  ▲                            └─ yes ─▶ decide ───── committed ──▶ send the replies, resume the group
+ *                  └── later requests wait ◀─────────────────┘   └──── lost ──▶ clients retry at the next coordinator
  * ```
- * A new one is made for each time that its replica leads: nothing that an earlier one took for true gets into it.
+ * A new coordinator is created each time the replica becomes leader, so no state of an earlier coordinator carries
+ * over.
  */
 import { unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -49,34 +51,34 @@ import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 
-/** Client ids become part of member ids, which are sent and kept often; longer ones are cut. */
+/** Client ids are truncated to this length when they become part of member ids, which are sent and stored often. */
 const clientIdLengthMax = 255
 const expiryCheckMs = 60_000
 const groupTimer: GroupTimer = { kind: 'group-timer' }
-/** So many groups expire at once; the next ones follow a second later. */
+/** The maximum number of groups that expire at once. The next ones follow a second later. */
 const expiredMax = 1000
 
 export interface GroupCoordinatorOptions {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
   readonly random: RandomSource
-  /** Knows which topics there are. */
+  /** The controller, which knows which topics exist. */
   readonly controller: ActorId
-  /** Left out: they take no part in transactions. */
+  /** The partition that stores the groups. If omitted, the groups cannot take part in transactions. */
   readonly place?: GroupsPlace
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /** See `TransactionOffsetsOptions`. */
   readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
 }
 
-/** A group with members, or with newcomers. Of all others the table knows everything. */
+/** A group with members or invited members. All other groups exist only in the table. */
 interface LiveGroup {
   readonly group: Group
-  /** Nothing is committed of it yet: it counts here. */
+  /** Whether the group is not in the table yet, so that the live budget counts it. */
   isUnsaved: boolean
-  /** What it adds to the budget beside what the table counts for it. */
+  /** The bytes that the group adds to the budget, beyond those that the table counts for it. */
   countedBytes: number
 }
 
@@ -94,9 +96,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #live = new Map<string, LiveGroup>()
   readonly #busy: BusyKeys<GroupEntry, GroupRequest>
   readonly #expiry = new Deadline('', () => {})
-  /** Removals of what nobody needs any more that are not decided yet. */
+  /** The number of expiry proposals that are still in flight. */
   #removing = 0
-  /** The moved date as of which all such removals were asked for. */
+  /** The wall-clock time for which `followDate` last proposed all due expiries. */
   #followedMs = -1
 
   constructor (options: GroupCoordinatorOptions) {
@@ -128,14 +130,17 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return { bytes, committedPartitions, members }
   }
 
-  /** Its replica leads, and the table is up to date. Call it once. */
+  /** Called once, when the replica has become leader and the table is up to date. */
   led (out: Outbox, now: number): void {
     for (const [groupId, { isEmpty }] of this.#table.groups) if (!isEmpty) this.#open(groupId, now)
     this.#checkTopics(out)
     this.settle(out, now)
   }
 
-  /** It coordinates no more; who waited for a decision has been told. Nothing may be asked of it after this. */
+  /**
+   * Called last, when the replica has lost leadership. The host has already notified the requests that were waiting for
+   * a commit.
+   */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
     for (const request of this.#busy.waiting()) reject(request, out)
@@ -149,7 +154,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.settle(out, now)
   }
 
-  /** @returns whether it was the answer to one of its own questions */
+  /** @returns whether the reply was to one of this coordinator's own requests */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     const handled = this.#transactions.onReply(reply, out, now)
     if (handled === false) return false
@@ -167,7 +172,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return true
   }
 
-  /** Goes on with what was decided since. Call it after anything that may have committed entries. */
+  /** Resumes the groups whose entries have been committed. Call it after anything that may have committed entries. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
       this.#resume(step.key, now - step.busySince, out, now)
@@ -238,7 +243,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   // --- one step of a group
 
-  /** Runs it at once. What it tells leaves when the entries that it made are committed. */
+  /** Runs one step of a group immediately, and holds its replies until the entries that it produced are committed. */
   #step (live: LiveGroup, step: (replies: ReplySink) => void, out: Outbox, now: number): void {
     const replies = new HeldReplies()
     step(replies)
@@ -262,7 +267,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #wait (request: GroupRequest & { readonly groupId: string }, out: Outbox): void {
     if (this.#busy.isFull) return out.tell(request.replyTo, undeliverable(request.correlation, 'mailbox-full'))
-    // Its bytes are only lent.
+    // Copy the request, because its bytes are borrowed.
     this.#busy.wait(request.groupId, decode(encode(request)))
   }
 
@@ -280,7 +285,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #passDeadlines (out: Outbox, now: number): void {
     this.#deadlines.fired(now)
-    // Those that are set meanwhile have their turn next time.
+    // Deadlines that are set during this loop wait for the next round.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
       if (deadline === undefined) return
@@ -289,9 +294,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         continue
       }
       const live = this.#live.get(deadline.key)
-      // It is that of a fetch, which belongs to no group.
+      // The deadline belongs to an offset fetch, and not to a group.
       if (live === undefined) deadline.pass(out, now)
-      // A busy group sets its deadlines anew when it goes on.
+      // A busy group sets its deadlines again when it resumes.
       else if (!this.#busy.isBusy(deadline.key)) this.#step(live, replies => deadline.pass(replies, now), out, now)
     }
   }
@@ -310,7 +315,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return live
   }
 
-  /** The table has the members as of the last generation, so a group counts by the larger of its two forms. */
+  /**
+   * Updates the group's share of the budget. The table holds the members of the last generation, so the group counts as
+   * the larger of its live and stored forms.
+   */
   #count (live: LiveGroup): void {
     const { groupId, protocolType, members } = live.group
     const ownBytes = textBytes(groupId, protocolType) + members.bytes
@@ -319,7 +327,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     live.countedBytes = bytes
   }
 
-  /** Forgets a group that has nobody: if it ever had a generation, the table knows that. */
+  /** Forgets a live group that has no members. If it ever had a generation, that remains in the table. */
   #drop (live: LiveGroup): void {
     const { group: { groupId, isUnused }, isUnsaved } = live
     if (!isUnused || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId) || this.#live.get(groupId) !== live) {
@@ -412,14 +420,14 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   // --- offsets
 
-  /** Returns why the group takes no commit from this member, 0 if it does. */
+  /** Returns the error code that rejects this member's offset commit, or 0 if the commit is allowed. */
   #checkCommit (request: OffsetCommit | JoinedCommit, now: number): number {
     const { groupId, generation } = request
     const live = this.#live.get(groupId)
     if (live !== undefined) return live.group.checkCommit(request, now, 'transaction' in request)
     const isKnown = this.#table.groups.has(groupId)
     if (generation >= 0) return isKnown ? ErrorCode.UNKNOWN_MEMBER_ID : ErrorCode.ILLEGAL_GENERATION
-    // A group that nobody joined is made by the commit of a consumer that manages its partitions itself.
+    // A consumer that assigns its own partitions creates a group by committing, without joining.
     return isKnown || this.#budget.groups < this.#config.groupsMax
       ? ErrorCode.NONE
       : ErrorCode.COORDINATOR_NOT_AVAILABLE
@@ -478,7 +486,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #continue (request: ContinueGroup, out: Outbox, now: number): void {
     const { correlation, groupId, changed } = request
     const isNewer = changed.generation > (this.#table.groups.get(groupId)?.changed?.generation ?? -1)
-    // Its bytes are only lent.
+    // Copy the entry, because its bytes are borrowed.
     const entries = isNewer ? [{ ...decode<GroupChanged>(encode(changed)), at: this.#options.wallMs(now) }] : []
     this.#decide(entries, (committed, out) => {
       if (!committed) return reject(request, out)
@@ -487,7 +495,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     }, out)
   }
 
-  /** Empty groups go some time after their last sign of life. One that shows another before this is committed stays: the entry names the one that it judged by. Returns whether that was all. */
+  /**
+   * Removes empty groups that have been inactive for their retention time. Each entry names the last activity that this
+   * check saw, so a group that becomes active before the entry is committed stays.
+   * @returns whether all expired groups were covered
+   */
   #expire (out: Outbox, now: number): boolean {
     const { offsetsRetentionMs, emptyRetentionMs } = this.#config
     const wallMs = this.#options.wallMs(now)
@@ -524,7 +536,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return this.#options.wallMs(now) - this.#config.offsetsRetentionMs
   }
 
-  /** A deletion is told once: whoever began to lead after that, or took a commit of somebody who had not heard of it, still has offsets. */
+  /**
+   * Asks the controller which topics with offsets have been deleted. A deletion is announced only once, so a
+   * coordinator may still hold such offsets if it became leader later, or accepted a commit from a network actor with
+   * stale metadata.
+   */
   #checkTopics (out: Outbox): void {
     const ids = this.#table.staged.topics().union(
       new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics))

@@ -1,21 +1,25 @@
 /**
- * What the log of a partition of `__consumer_offsets` holds: all about groups that must outlive their coordinator. Plain data, stored as
- * MessagePack; the format is for ever. Topics are named by id, moments are milliseconds since 1970.
+ * The log entries of a partition of `__consumer_offsets`: all group state that must outlive the coordinator. Entries
+ * are plain data, stored as MessagePack, and their format must stay compatible forever. Topics are identified by id,
+ * and times are milliseconds since 1970.
  */
 import type { TopicId } from '../../base/domain/ids.ts'
 
-/** A new generation before its assignment, a group that became empty, or a static member's new process in its old place. */
+/**
+ * Records a new generation before its assignment, a group that became empty, or a restarted static member that took
+ * over its old place.
+ */
 export interface GroupChanged {
   readonly kind: 'group'
   readonly id: string
   readonly generation: number
   readonly protocolType: string | null
-  /** Null: there are no members. */
+  /** The selected protocol, or null if the group has no members. */
   readonly protocolName: string | null
   readonly leader: string
-  /** In the order in which they came. */
+  /** The members, in the order in which they joined. */
   readonly members: readonly SavedMember[]
-  /** The members have their assignments. */
+  /** Whether the members have their assignments. */
   readonly assigned: boolean
   readonly at: number
 }
@@ -27,12 +31,12 @@ export interface SavedMember {
   readonly clientHost: string
   readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
-  /** In the order of the member's preference. */
+  /** The protocols, in the order of the member's preference. */
   readonly protocols: ReadonlyArray<readonly [name: string, metadata: Uint8Array]>
   readonly assignment: Uint8Array
 }
 
-/** The leader has assigned the partitions of this generation; members that it left out have none. */
+/** The group leader's assignment for this generation. Members that it omits get no partitions. */
 export interface GroupAssigned {
   readonly kind: 'assigned'
   readonly id: string
@@ -47,19 +51,22 @@ export interface OffsetsSaved {
   readonly topics: ReadonlyArray<readonly [id: TopicId, partitions: readonly SavedOffset[]]>
 }
 
-/** Offsets that count once this transaction of the producer is committed. Void if it, or a later one, has ended before. */
+/**
+ * Offsets that take effect when the producer's transaction commits. The entry is ignored if that transaction, or a
+ * later one, has already ended.
+ */
 export interface OffsetsStaged {
   readonly kind: 'offsets-pending'
   readonly id: string
   readonly at: number
   readonly producerId: number
   readonly epoch: number
-  /** Counts the transactions of a transactional id. */
+  /** The sequence number of the transaction within its transactional id. */
   readonly number: number
   readonly topics: OffsetsSaved['topics']
 }
 
-/** The transaction's marker: all groups here have its offsets from now on, or none. */
+/** A transaction marker. It commits or discards the transaction's staged offsets in all groups of this partition. */
 export interface OffsetsEnded {
   readonly kind: 'offsets-ended'
   readonly producerId: number
@@ -76,14 +83,17 @@ export interface OffsetsGone {
   readonly topics: ReadonlyArray<readonly [id: TopicId, partitions: readonly number[]]>
 }
 
-/** No member has read these topics for long. A topic keeps its offsets if it has had another commit than the one that the expiry judged by. */
+/**
+ * Expires the offsets of topics that the group has not consumed for a long time. A topic keeps its offsets if it has
+ * had another commit since `committedAt`.
+ */
 export interface OffsetsExpired {
   readonly kind: 'offsets-expired'
   readonly id: string
   readonly topics: ReadonlyArray<readonly [id: TopicId, committedAt: number]>
 }
 
-/** The topic was deleted: no group has offsets in it any more. */
+/** Removes the offsets of a deleted topic from all groups. */
 export interface TopicGone {
   readonly kind: 'topic-gone'
   readonly id: TopicId
@@ -92,7 +102,10 @@ export interface TopicGone {
 export interface GroupGone {
   readonly kind: 'gone'
   readonly id: string
-  /** The last sign of life that an expiry judged by: a group that has shown another one since stays. Null: it goes in any case. */
+  /**
+   * The last activity that the expiry check saw. A group that has been active since then stays. If null, the group is
+   * deleted unconditionally.
+   */
   readonly at: number | null
 }
 

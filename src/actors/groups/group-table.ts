@@ -1,6 +1,7 @@
 /**
- * All that is committed of the groups of one partition of `__consumer_offsets`, on each of its replicas alike. It changes by the entries
- * of the log alone: no clock, no chance, no settings. What may enter, the coordinator has decided.
+ * The committed state of the groups in one partition of `__consumer_offsets`, which is the same on all replicas. It
+ * depends only on the log entries, and not on clocks, randomness or settings. The coordinator validates entries before
+ * they are written.
  */
 import { unreachable } from '../../base/assert.ts'
 import type { StateMachine } from '../../replica/log-entries.ts'
@@ -11,12 +12,15 @@ import { StagedOffsets, type SavedStaged } from './staged-offsets.ts'
 import { Usage } from './budget.ts'
 
 export class TableGroup {
-  /** As the newest entry of its kind said it, with the assignments. Undefined: nobody has joined yet, there are only offsets. */
+  /**
+   * The group's newest `group` entry, with its assignments merged in. Undefined if no member has ever joined, so that
+   * the group has only offsets.
+   */
   changed: GroupChanged | undefined
   readonly offsets: CommittedOffsets
-  /** When it showed a sign of life last: a generation or a commit. */
+  /** The time of the group's last activity: a new generation or an offset commit. */
   at = 0
-  /** Its part of the usage for names and members. */
+  /** The bytes that the group's names and members add to the usage. */
   bytes = 0
 
   constructor (usage: Usage) {
@@ -37,7 +41,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
   #usage = new Usage()
   #staged = new StagedOffsets(this.#usage)
 
-  /** The second one has transactions. Brokers that do not know them can read the first as long as there were none. */
+  /**
+   * The snapshot format. `groups-2` adds transactions. `groups-1` is written while there are none, so that older
+   * brokers can read it.
+   */
   get form (): string {
     return this.#staged.isUnused ? 'groups-1' : 'groups-2'
   }

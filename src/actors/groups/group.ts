@@ -2,16 +2,17 @@
  * One consumer group of the classic protocol.
  *
  * ```
- *              first member                    all have joined, or the time is up
+ *              first member                    all have joined, or timeout
  *   Empty ──────────────────▶ PreparingRebalance ───────────────────▶ CompletingRebalance
  *     ▲                          │   ▲      ▲                               │     │ the leader's
- *     └──── nobody has joined ───┘   │      └──── a member comes or goes ───┘     ▼ assignment
- *                                    └─────────── a member comes or goes ────── Stable
+ *     └──── no member joined ────┘   │      └── a member joins or leaves ───┘     ▼ assignment
+ *                                    └───────── a member joins or leaves ────── Stable
  * ```
- * Each rebalance ends in a new generation; what a member says under an older one is refused.
+ * Each rebalance ends in a new generation, and requests with an older generation are rejected.
  *
- * This is what the coordinator knows while it leads. What has to outlive it, the group notes as entries for the log: the coordinator then
- * holds back what the group tells, and all that comes for it, until they are committed.
+ * This state exists only while the coordinator leads. The group produces log entries for the state that must outlive
+ * the coordinator. The coordinator then holds back the group's replies, and its new requests, until those entries are
+ * committed.
  */
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -25,12 +26,12 @@ import { type Caller, Member, noBytes, joinSettingsOf } from './member.ts'
 import { Membership } from './membership.ts'
 import { subscribedTopics } from './subscription.ts'
 
-/** What the groups of a coordinator share. */
+/** The state that all groups of a coordinator share. */
 export interface GroupContext {
   readonly config: GroupConfig
   readonly usage: Usage
   readonly deadlines: Deadlines
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
 }
 
@@ -47,9 +48,9 @@ export class Group {
   #entries: GroupEntry[] = []
   readonly #join: Deadline
   readonly #sync: Deadline
-  /** Members that were told of this generation and have not asked for their assignment. */
+  /** The members that have joined this generation but have not sent SyncGroup yet. */
   readonly #awaitedSyncs = new Set<string>()
-  /** Of a rebalance that began with an empty group: how much longer it may wait for more members, null in any other. */
+  /** How much longer the first rebalance of an empty group may wait for more members. Null outside such a rebalance. */
   #initialWaitMs: number | null = null
   #newMemberAdded = false
 
@@ -63,14 +64,17 @@ export class Group {
     this.#sync = new Deadline(groupId, (out, now) => this.#endSyncing(out, now))
   }
 
-  /** True while nobody is in it, or on the way to it. */
+  /** Whether the group has neither members nor invited members. */
   get isUnused (): boolean {
     return this.state === 'Empty' && this.members.invited.size === 0
   }
 
-  // --- what outlives the coordinator
+  // --- durable state
 
-  /** Goes on from what an earlier coordinator has saved. Every member gets a whole session; without an assignment all have to join again. */
+  /**
+   * Restores the state that an earlier coordinator saved. Every member gets a full session. If there was no assignment
+   * yet, all members must rejoin.
+   */
   restore ({ generation, protocolType, protocolName, leader, members, assigned }: GroupChanged, now: number): void {
     this.generation = generation
     this.protocolType = protocolType
@@ -87,7 +91,7 @@ export class Group {
     if (!assigned) this.#deadlines.set(this.#join, now + this.members.rebalanceTimeoutMs)
   }
 
-  /** Returns what has to be in the log before anybody is told of it. */
+  /** Returns and clears the entries that must be committed before the group's replies are sent. */
   takeEntries (): readonly GroupEntry[] {
     const entries = this.#entries
     if (entries.length > 0) this.#entries = []
@@ -109,7 +113,10 @@ export class Group {
     })
   }
 
-  /** The members could not be heard for so long: nobody's time runs out by that. */
+  /**
+   * Extends all deadlines by the time for which the members' requests were held back, so that the delay expires no
+   * member.
+   */
   postpone (byMs: number): void {
     const sessions = Array.from(this.members, ({ session }) => session)
     for (const deadline of [this.#join, this.#sync, ...sessions, ...this.members.invited.values()]) {
@@ -117,7 +124,7 @@ export class Group {
     }
   }
 
-  /** Sends all who wait to the next coordinator. */
+  /** Rejects all waiting joins and syncs, so that their clients retry at the next coordinator. */
   abandon (out: ReplySink): void {
     for (const { joining, syncing } of this.members) {
       if (joining !== null) reject(joining, out)
@@ -127,7 +134,7 @@ export class Group {
 
   // --- joining
 
-  /** Answers the join now, or when its rebalance is complete. `newMemberId` is the one that a newcomer gets. */
+  /** Replies to the join now, or when its rebalance is complete. A new member gets the id `newMemberId`. */
   join (request: JoinGroup, newMemberId: string, out: ReplySink, now: number): void {
     if (!this.#supports(request)) rejectJoin(request, request.memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, out)
     else if (request.memberId !== '') this.#joinKnown(request, out, now)
@@ -194,8 +201,8 @@ export class Group {
     const rejection = this.members.check(memberId, request.instanceId)
     if (rejection !== ErrorCode.NONE) return rejectJoin(request, memberId, rejection, out)
     const member = this.members.get(memberId)!
-    // A member that says nothing new missed an answer or was told of the rebalance twice. A leader that comes again wants one:
-    // it saw something that changes the assignment.
+    // A member that rejoins unchanged has missed a response, or was told of the rebalance twice. But the leader of a
+    // stable group rejoins to trigger a rebalance, because it saw something that changes the assignment.
     const isRepeat = member.matches(request) &&
       (this.state === 'CompletingRebalance' || (this.state === 'Stable' && this.members.leader !== memberId))
     if (isRepeat) {
@@ -207,11 +214,14 @@ export class Group {
     }
   }
 
-  /** A static member that lost its id (a restarted process) goes on in its old place; a process that still uses the old id is fenced. */
+  /**
+   * A restarted static member, which has lost its member id, takes over its old place. A process that still uses the
+   * old id is fenced.
+   */
   #replaceStatic (request: JoinGroup, old: Member, memberId: string, out: ReplySink, now: number): void {
     const oldLeader = this.members.leader
     const member = this.#newMember({ ...described(memberId, request), assignment: old.assignment })
-    member.isNew = false // it has no need to hurry: the session of its place has long begun
+    member.isNew = false // It inherits a running session, so the join timeout of new members does not apply.
     this.#dismiss(old, ErrorCode.FENCED_INSTANCE_ID, out)
     this.members.replace(old, member)
     if (this.#awaitedSyncs.delete(old.memberId)) this.#awaitedSyncs.add(memberId)
@@ -224,7 +234,8 @@ export class Group {
       return this.#rebalance(out, now)
     }
     this.#save(true, now)
-    // Nothing changes for the others. A client that cannot be told to skip the assignment must not take itself for the leader.
+    // Nothing changes for the other members. A client that cannot be told to skip the assignment must not believe that
+    // it is the leader.
     const isLeader = this.members.leader === memberId
     out.tell(
       request.replyTo,
@@ -237,7 +248,10 @@ export class Group {
     )
   }
 
-  /** Other metadata may differ with each process. */
+  /**
+   * Whether the subscribed topics differ. The rest of the metadata is ignored, because it may change with every
+   * restart.
+   */
   #readsOtherTopics (member: Member, old: Member): boolean {
     if (this.protocolType !== 'consumer') return false
     const [topics, before] = [member, old].map(({ protocols }) => subscribedTopics(protocols.get(this.protocolName!)!))
@@ -245,7 +259,7 @@ export class Group {
   }
 
   #rejoin (member: Member, request: JoinGroup, out: ReplySink): void {
-    // An earlier JoinGroup of this member was given up by its client, yet it is answered, like everything.
+    // The client has abandoned an earlier JoinGroup of this member, but every request must get a reply.
     if (member.joining !== null) rejectJoin(member.joining, member.memberId, ErrorCode.REBALANCE_IN_PROGRESS, out)
     this.members.change(member, () => member.update(joinSettingsOf(request)))
     member.joining = caller(request)
@@ -274,7 +288,7 @@ export class Group {
 
   // --- rebalancing
 
-  /** Begins a rebalance, or ends the one under way if nobody is missing any more. */
+  /** Starts a rebalance, or completes the current one if all members have joined. */
   #rebalance (out: ReplySink, now: number): void {
     if (this.state === 'PreparingRebalance') return this.#maybeComplete(out, now)
     if (this.state === 'CompletingRebalance') this.#respondToSyncs(ErrorCode.REBALANCE_IN_PROGRESS, out, now)
@@ -295,14 +309,20 @@ export class Group {
     this.#deadlines.set(this.#join, now + delayMs)
   }
 
-  /** The first rebalance of a group waits its time out, whoever is there. */
+  /**
+   * Completes the rebalance if all members have joined. The first rebalance of an empty group always waits for its full
+   * delay.
+   */
   #maybeComplete (out: ReplySink, now: number): void {
     if (this.state === 'PreparingRebalance' && this.#initialWaitMs === null && this.members.haveAllJoined) {
       this.#complete(out, now)
     }
   }
 
-  /** Whoever has not joined by now is late. */
+  /**
+   * Handles the join deadline. It extends the initial delay if a new member has arrived, and otherwise completes the
+   * rebalance without the late members.
+   */
   #endJoining (out: ReplySink, now: number): void {
     assert(this.state === 'PreparingRebalance', 'only a rebalance has a join deadline')
     if (this.#newMemberAdded && this.#initialWaitMs !== null && this.#initialWaitMs > 0) {
@@ -315,7 +335,10 @@ export class Group {
     }
   }
 
-  /** Begins the next generation with the members that have joined. Static ones stay without joining, until their session ends. */
+  /**
+   * Starts the next generation with the members that have joined. Static members stay without joining until their
+   * sessions expire.
+   */
   #complete (out: ReplySink, now: number): void {
     this.#initialWaitMs = null
     this.#deadlines.clear(this.#join)
@@ -333,7 +356,7 @@ export class Group {
       this.members.change(member, () => {
         member.assignment = noBytes
       })
-      // A static member that is away knows nothing of this generation: its session alone says how long it keeps its place.
+      // An absent static member does not know this generation. Only its session decides how long it keeps its place.
       if (member.joining === null) continue
       this.#awaitedSyncs.add(member.memberId)
       this.#respondToJoin(member, member.joining, out)
@@ -391,7 +414,10 @@ export class Group {
     this.#entries.push({ kind: 'assigned', id: this.groupId, generation: this.generation, assignments })
   }
 
-  /** Answers all who wait for their assignment; their sessions, which rested meanwhile, begin anew. */
+  /**
+   * Replies to all members that are waiting for their assignment, and restarts their sessions, which were suspended
+   * meanwhile.
+   */
   #respondToSyncs (errorCode: number, out: ReplySink, now: number): void {
     for (const member of this.members) {
       if (member.syncing === null) continue
@@ -408,16 +434,16 @@ export class Group {
     }
   }
 
-  /** Members that did not ask for their assignment in time go; if it was the leader, this frees the others. */
+  /** Removes the members that did not send SyncGroup in time. If the leader is among them, this unblocks the others. */
   #endSyncing (out: ReplySink, now: number): void {
     assert(this.#awaitedSyncs.size > 0, 'the sync deadline goes with the last member it waits for')
     for (const memberId of [...this.#awaitedSyncs]) this.#remove(this.members.get(memberId)!, out)
     this.#rebalance(out, now)
   }
 
-  // --- staying and going
+  // --- heartbeats and leaving
 
-  /** Returns the error code of the answer. */
+  /** Returns the error code for the response. */
   heartbeat ({ memberId, instanceId, generation }: Heartbeat, now: number): number {
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection
@@ -465,7 +491,7 @@ export class Group {
     this.members.remove(member)
   }
 
-  /** Answers what the member still waits for. */
+  /** Rejects the member's waiting requests, and cancels its session deadline. */
   #dismiss (member: Member, errorCode: number, out: ReplySink): void {
     if (member.joining !== null) {
       rejectJoin(member.joining, errorCode === ErrorCode.UNKNOWN_MEMBER_ID ? '' : member.memberId, errorCode, out)
@@ -479,8 +505,9 @@ export class Group {
   // --- offsets
 
   /**
-   * Returns why this group may not commit, 0 if it may. A commit keeps its member's session.
-   * @param isPart  of a transaction: older producers do not say for which member
+   * Returns the error code that rejects an offset commit, or 0 if the commit is allowed. A commit renews the member's
+   * session.
+   * @param isPart  whether the commit is part of a transaction, in which case older producers do not name a member
    */
   checkCommit (
     { memberId, instanceId, generation }: Pick<OffsetCommit, 'memberId' | 'instanceId' | 'generation'>,
@@ -492,14 +519,15 @@ export class Group {
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection
     if (generation !== this.generation) return ErrorCode.ILLEGAL_GENERATION
-    // The member joined this generation, yet does not know its partitions: what it commits belongs to the one before. A producer would end for
-    // good if it were told so; whoever gets the partitions reads their offsets later, and waits for its transaction.
+    // The member has joined this generation but does not know its partitions yet, so its commit belongs to the previous
+    // one. A transactional commit is allowed, because this error is fatal to a producer. The next owner of the
+    // partitions fetches their offsets later, and waits for the transaction.
     if (this.state === 'CompletingRebalance' && !isPart) return ErrorCode.REBALANCE_IN_PROGRESS
     this.#keepSession(memberId, now)
     return ErrorCode.NONE
   }
 
-  /** True if a member reads this topic, or cannot be understood: then nobody can tell. */
+  /** Whether a member subscribes to this topic. A subscription that cannot be parsed counts as including it. */
   isSubscribed (topic: string): boolean {
     if (this.protocolType !== 'consumer') return false
     for (const { protocols } of this.members) {

@@ -1,7 +1,7 @@
 /**
- * The groups of a cluster whose feature level knows no log for them, on one of its brokers. When the cluster is raised, they belong into the
- * partitions of `__consumer_offsets`: this coordinator ends then, and each group goes on there with its offsets and members, as after any change
- * of the coordinator.
+ * Runs the consumer groups in the memory of one broker, while the cluster's feature level has no log for them. When the
+ * level is raised, this coordinator stops and moves the groups into the partitions of `__consumer_offsets`. Each group
+ * continues there with its offsets and members, as after any change of coordinator.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -23,27 +23,27 @@ import type {
   OffsetsCommitted
 } from './messages.ts'
 
-/** Steps that are under way to the partitions. */
+/** The maximum number of migration requests in flight to the partitions. */
 const openMax = 100
-/** Offsets of one commit. */
+/** The maximum number of offsets per commit. */
 const offsetsMax = 1000
 const moveDeadlineMs = 10_000
-/** How often, a second apart, refused offsets are tried again: no group works meanwhile. */
+/** The maximum number of retries, a second apart, for rejected offsets. No group is served meanwhile. */
 const attemptsMax = 10
 
-/** One step of the way of a group. */
+/** One request in the migration of a group. */
 type Move =
   Pick<ContinueGroup, 'kind' | 'groupId' | 'changed'> |
   Pick<OffsetCommit, 'kind' | 'groupId' | 'generation' | 'memberId' | 'instanceId' | 'topics'>
 
 export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'table' | 'decisions'> {
-  /** What each of the partitions takes. */
+  /** The capacity of each partition. */
   readonly partitionBytesMax?: number
-  /** For the log of the broker. */
+  /** Writes a warning to the broker's log. */
   readonly warn: (fields: Readonly<Record<string, unknown>>, text: string) => void
 }
 
-/** A coordinator without a log: what it decides is committed at once, and ends with the broker. */
+/** Returns a coordinator without a log. Its entries are committed immediately, and are lost when the broker stops. */
 export function groupsInMemory (
   options: Omit<GroupCoordinatorOptions, 'table' | 'decisions'>,
   table = new GroupTable()
@@ -54,19 +54,22 @@ export function groupsInMemory (
 export class GroupsInMemory implements Actor {
   readonly #options: GroupsInMemoryOptions
   readonly #table = new GroupTable()
-  /** Undefined: it has ended. */
+  /** The in-memory coordinator, or undefined once it has stopped. */
   #coordinator: GroupCoordinator | undefined
-  /** What is still to be done. */
+  /** The requests that are still to be sent. */
   #left: Move[] = []
-  /** What is done after that: a group that has members takes no offsets from others. */
+  /**
+   * The requests that restore the members. They are sent last, because a group with members rejects commits from
+   * non-members.
+   */
   #last: Move[] = []
-  /** By the partitions, since the controller asked last: it is tried again when that asks again. */
+  /** The requests that the partitions have rejected. They are retried at the controller's next handover request. */
   #rejected: Move[] = []
   #attempts = 0
-  /** As it was written to the log last. */
+  /** The last warning that was logged. */
   #lastWarning = ''
   readonly #open = new Map<number, Move>()
-  /** As it was asked last. */
+  /** The controller's latest handover request. */
   #request: HandOverGroups | undefined
 
   constructor (options: GroupsInMemoryOptions) {
@@ -132,7 +135,10 @@ export class GroupsInMemory implements Actor {
     this.#coordinator = undefined
   }
 
-  /** Groups that are here go on here. If there are none, or this coordinator has ended, nobody would ever run them. */
+  /**
+   * Handles partitions that are unavailable. Groups that still run in memory keep running. If there are none, or the
+   * coordinator has stopped, the groups are reported as lost, because no coordinator would ever run them.
+   */
   #giveUp ({ replyTo, correlation }: HandOverGroups, out: Outbox): void {
     if (this.#coordinator !== undefined && this.#coordinator.groupCount > 0) return
     this.#end(out)
@@ -159,7 +165,7 @@ export class GroupsInMemory implements Actor {
       this.#warnOnce({ commits: this.#rejected.length, groups: [...groups].slice(0, 10) }, text)
     }
     if (!isOver) return
-    // As soon as the topic is open it has newer offsets: nothing may be written into it after this.
+    // Drop the rejected commits. Once the topic is open it gets newer offsets, which a retry must not overwrite.
     this.#rejected = []
     if (this.#last.length > 0) {
       this.#left = this.#last.splice(0)
@@ -168,7 +174,7 @@ export class GroupsInMemory implements Actor {
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: false })
   }
 
-  /** Whether the partitions have room for all. */
+  /** Whether all groups fit into their partitions. */
   #fits (partitions: number): boolean {
     const bytes: number[] = Array(partitions).fill(0)
     for (const [groupId, { changed, offsets }] of this.#table.groups) {
@@ -178,7 +184,7 @@ export class GroupsInMemory implements Actor {
     return Math.max(...bytes) <= (this.#options.partitionBytesMax ?? partitionBytesMax)
   }
 
-  /** The controller asks every second: the same is said once. */
+  /** Logs a warning unless it repeats the previous one, because the controller retries every second. */
   #warnOnce (fields: Readonly<Record<string, unknown>>, text: string): void {
     const lastWarning = JSON.stringify([fields, text])
     if (lastWarning !== this.#lastWarning) this.#options.warn(fields, text)
@@ -189,7 +195,7 @@ export class GroupsInMemory implements Actor {
     const move = this.#open.get(correlation)
     if (move === undefined) return
     this.#open.delete(correlation)
-    // What was taken of it may be committed again.
+    // Retrying the whole commit is safe, even if some of its offsets were accepted.
     if (errorCodes.some(errorCode => errorCode !== ErrorCode.NONE)) this.#rejected.push(move)
     this.#resume(out)
   }
@@ -198,14 +204,14 @@ export class GroupsInMemory implements Actor {
     this.#open.set(out.ask<GroupRequest>(to[groupPartition(move.groupId, to.length)]!, move, moveDeadlineMs), move)
   }
 
-  /** It goes with the next ones, or when the controller asks again. */
+  /** Queues an undelivered request again. It is sent with the next requests, or when the controller retries. */
   #again ({ correlation }: Reply): void {
     const move = this.#open.get(correlation)
     if (move !== undefined && this.#open.delete(correlation)) this.#left.push(move)
   }
 }
 
-/** Its offsets, as consumers without a group commit, in pieces that any log takes. */
+/** Converts a group's offsets into commits like those of a standalone consumer, each small enough for any log. */
 function commitsOf (groupId: string, offsets: CommittedOffsets): Move[] {
   const moves: Move[] = []
   for (const { id, partitions } of offsets.fetch(null)) {

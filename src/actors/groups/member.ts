@@ -1,10 +1,10 @@
-/** One member of a group: what it told about itself, what it was assigned, and what it waits for. */
+/** One member of a group: its join settings, its assignment, and its waiting requests. */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import type { SavedMember } from './group-entry.ts'
 import type { JoinGroup } from './messages.ts'
 
-/** Who gets the answer to a request that has to wait. */
+/** The reply address of a request that has to wait. */
 export interface Caller {
   readonly replyTo: ActorId
   readonly correlation: number
@@ -12,12 +12,15 @@ export interface Caller {
 
 export const noBytes = new Uint8Array(0)
 
-/** What a member, a newcomer or a group costs besides its strings and bytes: an estimate that keeps many tiny ones bounded too. */
+/**
+ * The estimated memory cost of a member, an invited member or a group, excluding its strings and bytes. It makes the
+ * byte limit bound many tiny objects too.
+ */
 export const objectBytes = 512
-/** The same for a protocol of a member. */
+/** The estimated memory cost of one protocol of a member, excluding its name and metadata. */
 const protocolBytes = 128
 
-/** What a JoinGroup says of a member. */
+/** The settings that a member sends in JoinGroup. */
 type JoinSettings = Pick<SavedMember, 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'protocols'>
 
 export class Member {
@@ -31,11 +34,14 @@ export class Member {
   /** Protocol name → metadata, in the order of preference. */
   protocols: ReadonlyMap<string, Uint8Array> = new Map()
   assignment: Uint8Array
-  /** Its JoinGroup that waits for the others. */
+  /** The member's JoinGroup, while it waits for the other members. */
   joining: Caller | null = null
-  /** Its SyncGroup that waits for the leader's. */
+  /** The member's SyncGroup, while it waits for the leader's assignment. */
   syncing: Caller | null = null
-  /** Until its first JoinGroup is answered it sends no heartbeats, and its session deadline is the one of that request. */
+  /**
+   * Whether the member's first JoinGroup is still waiting. A new member sends no heartbeats, and its session deadline
+   * is the timeout of that request.
+   */
   isNew = true
 
   constructor (saved: SavedMember, session: Deadline) {
@@ -54,7 +60,7 @@ export class Member {
     this.protocols = new Map(protocols)
   }
 
-  /** True when a JoinGroup tells nothing new: same protocols, in the same order, with the same metadata. */
+  /** Whether a JoinGroup changes nothing: it has the same protocols, in the same order, with the same metadata. */
   matches (join: JoinGroup): boolean {
     if (join.protocols.length !== this.protocols.size) return false
     let index = 0
@@ -65,7 +71,10 @@ export class Member {
     return true
   }
 
-  /** Keeps no session while it waits for an answer of ours: its connection shows that it lives, or its first JoinGroup has its own bound. */
+  /**
+   * Whether the session is suspended because the member is waiting for the coordinator's response. A new member's first
+   * JoinGroup does not suspend it, because that request has its own timeout.
+   */
   get isHeld (): boolean {
     return this.syncing !== null || (this.joining !== null && !this.isNew)
   }
@@ -86,7 +95,7 @@ export class Member {
   }
 }
 
-/** Copies the bytes of a JoinGroup, which only lends them. */
+/** Returns the settings of a JoinGroup, with copies of its borrowed bytes. */
 export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinGroup): JoinSettings {
   return {
     sessionTimeoutMs,
@@ -98,7 +107,10 @@ export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocol
 type Protocol = readonly [name: string, metadata: Uint8Array] | JoinGroup['protocols'][number]
 type Joining = Pick<SavedMember, 'instanceId' | 'clientId' | 'clientHost'> & { readonly protocols: Iterable<Protocol> }
 
-/** What a member costs by what its JoinGroup says. Its id is short, and a part of {@link objectBytes}. */
+/**
+ * Returns the memory cost of a member, from its JoinGroup. The member id is short, and is covered by
+ * {@link objectBytes}.
+ */
 export function joinBytes ({ instanceId, clientId, clientHost, protocols }: Joining): number {
   let bytes = objectBytes + textBytes(instanceId, clientId, clientHost)
   for (const protocol of protocols) {
@@ -112,7 +124,7 @@ export function memberBytes (member: Joining & Pick<SavedMember, 'assignment'>):
   return joinBytes(member) + member.assignment.length
 }
 
-/** As the log stores them. */
+/** Returns the total size of the strings in UTF-8, which is how the log stores them. */
 export function textBytes (...texts: ReadonlyArray<string | null | undefined>): number {
   return texts.reduce((bytes, text) => bytes + Buffer.byteLength(text ?? ''), 0)
 }

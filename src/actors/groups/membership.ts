@@ -1,4 +1,4 @@
-/** Who is in a group: its members, the static ones by their instance id, the newcomers that know their id only, and the leader. */
+/** The membership of a group: its members, its static members by instance id, its invited members, and its leader. */
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
@@ -13,7 +13,7 @@ export class Membership {
   /** Protocol name → how many members support it. */
   readonly #supporters = new Map<string, number>()
   readonly #invited = new Map<string, Deadline>()
-  /** Of those, the ones that a rebalance waits for. */
+  /** The invited members that a rebalance waits for. */
   readonly #awaited = new Set<string>()
   readonly #usage: Usage
 
@@ -29,7 +29,7 @@ export class Membership {
   get size (): number {
     return this.#members.size
   }
-  /** The members with their metadata, without assignments and newcomers. */
+  /** The size of the members and their metadata, excluding assignments and invited members. */
   get joinBytes (): number {
     return this.#joinBytes
   }
@@ -42,7 +42,7 @@ export class Membership {
   [Symbol.iterator] (): IterableIterator<Member> {
     return this.#members.values()
   }
-  /** Newcomers that were told their id and have not come again with it; each until its deadline. */
+  /** The clients that were told their member id and have not joined with it yet, each with its deadline. */
   get invited (): ReadonlyMap<string, Deadline> {
     return this.#invited
   }
@@ -50,12 +50,12 @@ export class Membership {
     return this.#static.get(instanceId)
   }
 
-  /** The member that a JoinGroup is from, or whose place it takes. */
+  /** Returns the member that sent a JoinGroup, or the static member that the sender replaces. */
   presentOf ({ memberId, instanceId }: Pick<JoinGroup, 'memberId' | 'instanceId'>): Member | undefined {
     return this.#members.get(memberId === '' && instanceId !== null ? this.#static.get(instanceId) ?? '' : memberId)
   }
 
-  /** Returns why a request under these names is refused, 0 if it is not. */
+  /** Returns the error code that rejects a request with these ids, or 0 if they are valid. */
   check (memberId: string, instanceId: string | null): number {
     if (instanceId !== null) {
       const holder = this.#static.get(instanceId)
@@ -72,7 +72,7 @@ export class Membership {
     this.#usage.members++
   }
 
-  /** Returns its deadline, or undefined if there is no such newcomer. */
+  /** Removes an invited member and returns its deadline, or undefined if there is no such member. */
   removeInvited (memberId: string): Deadline | undefined {
     const deadline = this.#invited.get(memberId)
     if (deadline === undefined) return undefined
@@ -83,7 +83,7 @@ export class Membership {
     return deadline
   }
 
-  /** Rebalances do not wait for this newcomer any more. Returns false if they did not before. */
+  /** Stops rebalances from waiting for this invited member. Returns false if they had already stopped. */
   stopAwaiting (memberId: string): boolean {
     return this.#awaited.delete(memberId)
   }
@@ -97,14 +97,14 @@ export class Membership {
     this.#count(member, 1)
   }
 
-  /** Lets `change` alter a member's protocols or assignment, and keeps the accounts. */
+  /** Runs `change`, which alters a member's protocols or assignment, and updates the counts. */
   change (member: Member, change: () => void): void {
     this.#count(member, -1)
     change()
     this.#count(member, 1)
   }
 
-  /** The longest-standing member becomes leader if the leader goes. */
+  /** Removes a member. If it was the leader, the longest-standing member becomes the leader. */
   remove (member: Member): void {
     assert(this.#members.delete(member.memberId), 'only a member can be removed')
     if (member.instanceId !== null) this.#static.delete(member.instanceId)
@@ -113,7 +113,7 @@ export class Membership {
     if (this.leader === member.memberId) this.leader = this.#members.keys().next().value ?? ''
   }
 
-  /** Puts `newMember` in the place of `old`, its lead included. Both have the same instance id. */
+  /** Replaces `old` with `newMember`, which has the same instance id and inherits the leader role. */
   replace (old: Member, newMember: Member): void {
     const led = this.leader === old.memberId
     this.remove(old)
@@ -121,7 +121,10 @@ export class Membership {
     if (led) this.leader = newMember.memberId
   }
 
-  /** Gives the lead to a member that waits for this rebalance if the leader does not. Returns false if nobody waits. */
+  /**
+   * If the leader has not joined this rebalance, makes a member that has joined the leader. Returns false if no member
+   * has joined.
+   */
   electJoiningLeader (): boolean {
     if (this.get(this.leader)?.joining) return true
     for (const member of this) {
@@ -132,7 +135,7 @@ export class Membership {
     return false
   }
 
-  /** True when the rebalance has nobody left to wait for. */
+  /** Whether all members have joined the rebalance, and no invited member is awaited. */
   get haveAllJoined (): boolean {
     if (this.#awaited.size > 0) return false
     for (const member of this) if (member.joining === null) return false
@@ -145,7 +148,7 @@ export class Membership {
     return timeoutMs
   }
 
-  /** True if every member supports this protocol, `except` left out. */
+  /** Whether every member other than `except` supports this protocol. */
   isCommon (protocolName: string, except?: Member): boolean {
     const supporters = this.#supporters.get(protocolName) ?? 0
     return except === undefined
@@ -153,7 +156,7 @@ export class Membership {
       : supporters - Number(except.protocols.has(protocolName)) === this.size - 1
   }
 
-  /** The common protocol that most members like best; of equals the one that the longest-standing member likes. */
+  /** Returns the common protocol that most members prefer. A tie goes to the choice of the longest-standing member. */
   selectProtocol (): string {
     const votes = new Map<string, number>()
     let winner = ''
@@ -166,7 +169,7 @@ export class Membership {
     return winner
   }
 
-  /** What the leader is told of everybody, for the protocol that was chosen. */
+  /** Returns the member list for the leader's JoinGroup response, with the metadata of the selected protocol. */
   roster (protocolName: string): Joined['members'] {
     return Array.from(this, member => ({
       memberId: member.memberId,

@@ -1,8 +1,10 @@
 /**
- * What the group coordinator is asked, what it answers, and the timers it sets for itself.
- * Only plain data, so that a message is a call on the same thread and MessagePack to another one. Byte fields of a request
- * are borrowed: the coordinator copies what it keeps. Byte fields of an answer belong to the coordinator and never change.
- * `errorCode` is a number of `ErrorCode`, 0 for none. Topics are named by id: a name may pass to another topic.
+ * The group coordinator's requests, replies and timers.
+ *
+ * Messages are plain data, so they are passed directly within a thread and as MessagePack between threads. The byte
+ * fields of a request are borrowed, and the coordinator copies what it keeps. The byte fields of a reply belong to the
+ * coordinator and never change. `errorCode` is a value of `ErrorCode`, or 0 for success. Topics are identified by id,
+ * because a name may pass to another topic.
  */
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.ts'
@@ -12,11 +14,14 @@ import type { GroupChanged } from './group-entry.ts'
 
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
-/** Enters a group, or enters it anew for its next generation. Answered when the rebalance is complete, which may take the rebalance timeout. */
+/**
+ * Joins a group, or rejoins it for the next generation. The reply is sent when the rebalance is complete, which may
+ * take the whole rebalance timeout.
+ */
 export interface JoinGroup extends Request {
   readonly kind: 'join-group'
   readonly groupId: string
-  /** Empty for a newcomer. */
+  /** Empty for a new member. */
   readonly memberId: string
   /** `group.instance.id` of a static member, else null. */
   readonly instanceId: string | null
@@ -24,29 +29,29 @@ export interface JoinGroup extends Request {
   /** The client's address as users see it, for example `/127.0.0.1`. */
   readonly clientHost: string
   readonly sessionTimeoutMs: number
-  /** The session timeout where the client's version has no such field. */
+  /** Equals the session timeout if the request version has no such field. */
   readonly rebalanceTimeoutMs: number
   readonly protocolType: string
-  /** In the order of the member's preference. */
+  /** The protocols, in the order of the member's preference. */
   readonly protocols: readonly { readonly name: string, readonly metadata: Uint8Array }[]
-  /** True from JoinGroup version 4: a newcomer is told its id first, and has to come again with it. */
+  /** True from JoinGroup version 4: a new member is told its id first, and must join again with it. */
   readonly memberIdRequired: boolean
-  /** True from JoinGroup version 9: a returning static leader may be told to keep the assignment that there is. */
+  /** True from JoinGroup version 9: a returning static leader may be told to keep the current assignment. */
   readonly canSkipAssignment: boolean
 }
 
 export interface Joined extends Reply {
   readonly kind: 'joined'
   readonly errorCode: number
-  /** -1 with an error. */
+  /** The new generation, or -1 on error. */
   readonly generation: number
   readonly protocolType: string | null
-  /** Versions that cannot say null say an empty string. */
+  /** Response versions without a nullable field send an empty string for null. */
   readonly protocolName: string | null
   readonly leader: string
   readonly skipAssignment: boolean
   readonly memberId: string
-  /** Filled for the leader alone. */
+  /** The group's members. Only the leader gets this list. */
   readonly members: readonly {
     readonly memberId: string
     readonly instanceId: string | null
@@ -54,14 +59,17 @@ export interface Joined extends Reply {
   }[]
 }
 
-/** Asks for the member's assignment; the leader's carries everybody's. Answered when the leader's has come. */
+/**
+ * Requests the member's assignment. The leader's request carries the assignments of all members, and the replies wait
+ * for it.
+ */
 export interface SyncGroup extends Request {
   readonly kind: 'sync-group'
   readonly groupId: string
   readonly generation: number
   readonly memberId: string
   readonly instanceId: string | null
-  /** Null where the version does not have it. */
+  /** Null if the request version has no such field. */
   readonly protocolType: string | null
   readonly protocolName: string | null
   readonly assignments: readonly { readonly memberId: string, readonly assignment: Uint8Array }[]
@@ -91,13 +99,19 @@ export interface HeartbeatTaken extends Reply {
 export interface LeaveGroup extends Request {
   readonly kind: 'leave-group'
   readonly groupId: string
-  /** One where the version has no list; an empty memberId with an instanceId removes that static member. */
+  /**
+   * Has one element if the request version has no list. An empty `memberId` with an `instanceId` removes that static
+   * member.
+   */
   readonly members: readonly { readonly memberId: string, readonly instanceId: string | null }[]
 }
 
 export interface Left extends Reply {
   readonly kind: 'left'
-  /** Of the whole request; versions without a list answer the only member's error where this is 0. */
+  /**
+   * The error of the whole request. If it is 0, response versions without a list report the only member's error
+   * instead.
+   */
   readonly errorCode: number
   readonly members: readonly {
     readonly memberId: string
@@ -106,11 +120,13 @@ export interface Left extends Reply {
   }[]
 }
 
-/** The asker has checked that the partitions exist: the coordinator does not know topics. */
+/**
+ * Commits offsets. The requester has checked that the partitions exist, because the coordinator has no topic metadata.
+ */
 export interface OffsetCommit extends Request {
   readonly kind: 'offset-commit'
   readonly groupId: string
-  /** -1 from a consumer that manages its partitions itself. */
+  /** The member's generation, or -1 from a consumer that assigns its own partitions. */
   readonly generation: number
   readonly memberId: string
   readonly instanceId: string | null
@@ -125,35 +141,47 @@ export interface OffsetCommit extends Request {
   }[]
 }
 
-/** As {@link OffsetCommit}, of a producer: they count once its transaction is committed. Answered with {@link OffsetsCommitted} when they wait for that. */
+/**
+ * Like {@link OffsetCommit}, but from a producer: the offsets take effect when its transaction commits. The reply is
+ * {@link OffsetsCommitted}, sent once the offsets are staged.
+ */
 export interface TransactionOffsetCommit extends Omit<OffsetCommit, 'kind'> {
   readonly kind: 'transaction-offset-commit'
   readonly transactionalId: string
   readonly producerId: number
   readonly epoch: number
-  /** When the client's connection was opened, in monotonic milliseconds: what comes over an older one than the producer's newest is late. */
+  /**
+   * The monotonic time in milliseconds when the client's connection was opened. A request on a connection older than
+   * the producer's newest one is stale.
+   */
   readonly connection: number
-  /** The group's partition takes part in the transaction by this; false: it must do so already. */
+  /**
+   * Whether this request adds the group's partition to the transaction. If false, the partition must already be a
+   * participant.
+   */
   readonly adds: boolean
 }
 
 export interface OffsetsCommitted extends Reply {
   readonly kind: 'offsets-committed'
-  /** Of each partition, in the order of the request. */
+  /** The error code of each partition, in the order of the request. */
   readonly errorCodes: readonly number[]
 }
 
 export interface OffsetFetch extends Request {
   readonly kind: 'offset-fetch'
-  /** One where the version has no list. */
+  /** Has one element if the request version has no list. */
   readonly groups: readonly {
     readonly groupId: string
-    /** Null: everything that the group has committed. */
+    /** The partitions to fetch, or null for all offsets of the group. */
     readonly topics: readonly { readonly id: TopicId, readonly partitions: readonly number[] }[] | null
-    /** The client named topics that the asker does not know. */
+    /** Whether the client also named topics that the requester does not know. */
     readonly isPartial: boolean
   }[]
-  /** Offsets that a transaction may change are not wanted; left out: they are. Either way they are waited for a moment. */
+  /**
+   * Whether an offset that an open transaction may change is reported as unstable. The default is false. In both cases
+   * the fetch first waits briefly for the transaction to end.
+   */
   readonly requiresStable?: boolean
 }
 
@@ -177,8 +205,9 @@ export interface FetchedGroup {
     }[]
   }[]
   /**
-   * If the asker did not know all topics, or nothing is committed in some partition: all other topics that the group has offsets in. One that
-   * the asker does not know may be the one that its client means.
+   * The other topics in which the group has offsets. Filled only if the requester did not know all topics, or some
+   * partition has no offset. If the requester does not know one of these topics, its metadata may be stale, and the
+   * client may have meant that topic.
    */
   readonly others: readonly TopicId[]
 }
@@ -186,13 +215,13 @@ export interface FetchedGroup {
 export interface OffsetDelete extends Request {
   readonly kind: 'offset-delete'
   readonly groupId: string
-  /** With the name, as members subscribe to names. */
+  /** Each topic includes its name, because members subscribe by name. */
   readonly topics: readonly { readonly id: TopicId, readonly name: string, readonly partitions: readonly number[] }[]
 }
 
 export interface OffsetsDeleted extends Reply {
   readonly kind: 'offsets-deleted'
-  /** Of the whole request; `topics` is empty then. */
+  /** The error of the whole request. If it is not 0, `topics` is empty. */
   readonly errorCode: number
   readonly topics: readonly {
     readonly id: TopicId
@@ -200,23 +229,29 @@ export interface OffsetsDeleted extends Reply {
   }[]
 }
 
-/** For the lag of all groups. A coordinator that was deposed and does not know it yet answers with older offsets. */
+/**
+ * Lists the committed offsets of all groups, to compute their lag. A deposed coordinator that does not know it yet
+ * returns stale offsets.
+ */
 export interface ListCommitted extends Request {
   readonly kind: 'list-committed'
-  /** Partitions of all groups together: a group that would exceed them is left out. */
+  /** The maximum number of partitions over all groups. A group that would exceed it is omitted. */
   readonly partitionsMax: number
 }
 
 export interface CommittedListed extends Reply {
   readonly kind: 'committed-listed'
   readonly groups: readonly CommittedGroup[]
-  /** Groups that were left out. */
+  /** The number of omitted groups. */
   readonly omitted: number
 }
 
 export interface CommittedGroup {
   readonly groupId: string
-  /** The names of all topics that its members read; null: it has no members, or they cannot be understood. */
+  /**
+   * The names of all topics that the members subscribe to. Null if the group has no members, or a subscription cannot
+   * be parsed.
+   */
   readonly subscribed: readonly string[] | null
   readonly topics: ReadonlyArray<
     { readonly id: TopicId, readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]> }
@@ -225,14 +260,14 @@ export interface CommittedGroup {
 
 export type { CheckTopics, ForgetTopic }
 
-/** To the controller of this broker: the names of these topics. It answers with {@link TopicsNamed}. */
+/** Asks this broker's controller for the names of these topics. The reply is {@link TopicsNamed}. */
 export interface NameTopics extends Message {
   readonly kind: 'name-topics'
   readonly actor: ActorId
   readonly ids: readonly TopicId[]
 }
 
-/** Topics that the controller does not know are left out. */
+/** The reply to {@link NameTopics}. Topics that the controller does not know are omitted. */
 export interface TopicsNamed extends Message {
   readonly kind: 'topics-named'
   readonly names: ReadonlyArray<readonly [id: TopicId, name: string]>
@@ -254,7 +289,7 @@ export interface DescribedGroup {
   /** `Dead` for a group that does not exist. */
   readonly state: GroupState
   readonly protocolType: string
-  /** Empty, as the members' bytes are, unless the group is stable. */
+  /** Empty unless the group is stable, as are the members' metadata and assignments. */
   readonly protocolName: string
   readonly members: readonly {
     readonly memberId: string
@@ -268,7 +303,7 @@ export interface DescribedGroup {
 
 export interface ListGroups extends Request {
   readonly kind: 'list-groups'
-  /** Both filters in any case of letters; an empty one lets everything pass. The only type there is, is `classic`. */
+  /** Both filters are case-insensitive, and an empty filter matches everything. The only group type is `classic`. */
   readonly states: readonly string[]
   readonly types: readonly string[]
 }
@@ -294,22 +329,29 @@ export interface GroupsDeleted extends Reply {
 }
 
 /**
- * From the controller to the coordinator in memory: its groups belong into these partitions from now on. It takes no other request any more,
- * and answers with {@link GroupsHandedOver} when all of them are there. Asked again, it says the same.
+ * The controller tells the in-memory coordinator to move its groups into these partitions. The coordinator stops
+ * serving other requests, and replies with {@link GroupsHandedOver} once all groups have moved. A repeated request gets
+ * the same reply.
  */
 export interface HandOverGroups extends Request {
   readonly kind: 'hand-over-groups'
-  /** Of all partitions, in order. Empty: some of them have had no leader for long; asked whether anybody still needs this coordinator. */
+  /**
+   * The actors of all partitions, in order. An empty list means that some partition has long had no leader, and asks
+   * whether the in-memory coordinator is still needed.
+   */
   readonly to: readonly ActorId[]
 }
 
 export interface GroupsHandedOver extends Reply {
   readonly kind: 'groups-handed-over'
-  /** There are none here, and the partitions cannot be used: new ones are needed. */
+  /** Whether no groups run in memory and the partitions are unusable, so that the topic must be recreated. */
   readonly isLost: boolean
 }
 
-/** From the coordinator in memory to the group's partition: the newest generation of the group, whose members go on there. */
+/**
+ * Sends a group's newest generation from the in-memory coordinator to the group's partition, where its members
+ * continue.
+ */
 export interface ContinueGroup extends Request {
   readonly kind: 'continue-group'
   readonly groupId: string

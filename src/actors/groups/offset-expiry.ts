@@ -1,6 +1,7 @@
 /**
- * Which offsets nobody needs any more: those of topics that the group no longer reads, some time after the last commit there. Members name
- * topics, the table has ids: the controller is asked for the names in between.
+ * Finds expired offsets: those of topics that the group no longer subscribes to, once the retention time has passed
+ * since their last commit. Subscriptions hold topic names and the table holds ids, so the coordinator asks the
+ * controller for the names between `candidates` and `expired`.
  */
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
@@ -11,13 +12,13 @@ export class OffsetExpiry {
   readonly #table: GroupTable
   readonly #isSettled: (groupId: string) => boolean
 
-  /** @param isSettled  false while a group rebalances: nobody knows then what it will read */
+  /** @param isSettled  returns false while a group rebalances, because its future subscriptions are unknown */
   constructor (table: GroupTable, isSettled: (groupId: string) => boolean) {
     this.#table = table
     this.#isSettled = isSettled
   }
 
-  /** Returns the topics without a commit since `moment` in some group. */
+  /** Returns the topics to which some group has not committed since `moment`. */
   candidates (moment: number): ReadonlySet<TopicId> {
     const ids = new Set<TopicId>()
     for (const [groupId, group] of this.#table.groups) {
@@ -26,7 +27,7 @@ export class OffsetExpiry {
     return ids
   }
 
-  /** @param names  of the candidates; a topic without a name keeps its offsets */
+  /** @param names  the names of the candidates. A topic without a name keeps its offsets. */
   expired (names: ReadonlyMap<TopicId, string>, moment: number): OffsetsExpired[] {
     const entries: OffsetsExpired[] = []
     for (const [id, group] of this.#table.groups) {
@@ -40,7 +41,10 @@ export class OffsetExpiry {
     return entries
   }
 
-  /** The last member of an empty group may have read any topic until it left. */
+  /**
+   * Returns the group's topics without a commit since `moment`. A group that became empty after `moment` has none,
+   * because its last member may have consumed any topic until it left.
+   */
   #idle (
     groupId: string,
     { changed, offsets, isEmpty }: TableGroup,

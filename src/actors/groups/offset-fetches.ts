@@ -1,6 +1,7 @@
 /**
- * Fetches of committed offsets. Whoever asks may go on with the work of a consumer whose transaction is ending: an offset that the transaction
- * has pending is waited for, as most clients cannot ask again.
+ * Serves fetches of committed offsets. The client may be taking over from a consumer whose transaction is just ending,
+ * so a fetch waits for offsets that a transaction has staged. The coordinator waits because most clients cannot retry
+ * in this case.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
@@ -14,31 +15,34 @@ import type { GroupEntry } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import type { FetchedGroup, OffsetFetch, OffsetsFetched } from './messages.ts'
 
-/** After that the client gets what is committed, or is told that it is not stable if it asked for that. */
+/**
+ * The longest wait. After it the client gets the committed offset, or UNSTABLE_OFFSET_COMMIT if it requires stable
+ * offsets.
+ */
 const waitMs = 1000
-/** What a group that does not exist has committed. */
+/** The offsets of a group that does not exist. */
 const noOffsets = new CommittedOffsets(new Usage())
 
 export interface OffsetFetchesOptions {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
   readonly deadlines: Deadlines
-  /** Fetches that may wait for transactions. */
+  /** The maximum number of fetches that wait for transactions. */
   readonly waitingMax: number
 }
 
 export class OffsetFetches {
   readonly #options: OffsetFetchesOptions
-  /** Each with its time. */
+  /** The waiting fetches, each with its deadline. */
   readonly #waiting = new Map<OffsetFetch, Deadline>()
-  /** As of the last look, see {@link StagedOffsets.endedCount}. */
+  /** The value of {@link StagedOffsets.endedCount} at the last check. */
   #endedCount = 0
 
   constructor (options: OffsetFetchesOptions) {
     this.#options = options
   }
 
-  /** Answers with what is committed, once it is certain that no other coordinator has committed more. */
+  /** Replies with the committed offsets, after confirming that no newer coordinator has committed more. */
   fetch (request: OffsetFetch, out: Outbox, now: number): void {
     const { deadlines, decisions, waitingMax } = this.#options
     decisions.read((known, out) => {
@@ -50,7 +54,7 @@ export class OffsetFetches {
     }, out)
   }
 
-  /** Transactions may have ended. */
+  /** Replies to the waiting fetches whose transactions have ended. */
   settle (out: Outbox): void {
     const { deadlines, table: { staged: { endedCount } } } = this.#options
     if (endedCount === this.#endedCount) return

@@ -1,6 +1,7 @@
 /**
- * Commits and deletions of offsets. What they change is answered once it is committed; they do not wait for one another. The order
- * in which they were decided is that of the log, also beside what changes the group.
+ * Handles offset commits and deletions. Each request gets its reply once its entry is committed, and requests do not
+ * wait for one another. Entries reach the log in the order in which they were decided, including those that change the
+ * group's membership.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
@@ -19,11 +20,11 @@ import type { JoinedCommit } from './transaction-offsets.ts'
 
 const nothing = new Usage()
 
-/** What one commit comes to. */
+/** The size of one offset commit. */
 interface Size {
-  /** By which the table grows. */
+  /** The growth of the table. */
   readonly added: Usage
-  /** Of its entry in the log. */
+  /** The size of the log entry. */
   entryBytes: number
 }
 
@@ -38,14 +39,14 @@ export class OffsetRequests {
     this.#budget = budget
   }
 
-  /** @param rejection  why the group takes no commit from this member, 0 if it does */
+  /** @param rejection  the error code that rejects this member's commit, or 0 if the commit is allowed */
   commit (request: OffsetCommit | JoinedCommit, rejection: number, at: number, out: Outbox): void {
     const { groupId, correlation } = request
     const transaction = 'transaction' in request ? request.transaction : undefined
     const added = new Usage()
     const size: Size = { added, entryBytes: 0 }
     const group = this.#table.groups.get(groupId)
-    // What a transaction commits lies beside what is committed now.
+    // Staged offsets are stored in addition to the committed ones, so they replace nothing.
     const present = transaction === undefined ? group?.offsets : undefined
     const offsetBytes = transaction === undefined ? committedBytes : stagedOffsetBytes
     const errorCodes: number[] = []
@@ -71,7 +72,8 @@ export class OffsetRequests {
     if (transaction === undefined) {
       return this.#decide([{ kind: 'offsets', ...fields }], added, request, () => reply, out)
     }
-    // Its marker may have come first: then they are void, and whoever asks again hears how the transaction stands.
+    // If the transaction's marker reached the log first, the offsets are ignored. The producer's retry then learns the
+    // state of the transaction.
     const ended: GroupReply = { ...reply, errorCodes: errorCodes.map(() => ErrorCode.CONCURRENT_TRANSACTIONS) }
     const { producerId, number } = transaction
     this.#decide(
@@ -84,8 +86,8 @@ export class OffsetRequests {
   }
 
   /**
-   * Returns why there is no room for one more offset; if there is, it counts in `size`.
-   * @param present  bytes of the metadata that is committed there; undefined: nothing is
+   * Returns the error code if one more offset would exceed a limit. Otherwise adds the offset to `size` and returns 0.
+   * @param present  the size of the metadata already committed for the partition, or undefined if it has no offset
    */
   #admit (present: number | undefined, metadata: string, offsetBytes: number, size: Size): number {
     const { added } = size
@@ -122,7 +124,7 @@ export class OffsetRequests {
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)
   }
 
-  /** @param isInUse  whether a member reads the topic of that name */
+  /** @param isInUse  whether a member subscribes to the topic with that name */
   delete (request: OffsetDelete, isInUse: (name: string) => boolean, out: Outbox): void {
     const gone: Array<[TopicId, readonly number[]]> = []
     const topics = request.topics.map(({ id, name, partitions }) => {

@@ -1,4 +1,7 @@
-/** How answers leave: at once, or once what they tell of is committed; and what those to JoinGroup and SyncGroup say unless told otherwise. */
+/**
+ * Sends the coordinator's replies, either at once or after their entries are committed, and provides the default fields
+ * of JoinGroup and SyncGroup replies.
+ */
 import type { ActorId } from '../../base/domain/ids.ts'
 import { type Message, type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'
 import { type Caller, noBytes } from './member.ts'
@@ -17,13 +20,13 @@ export class HeldReplies implements ReplySink {
     for (const { to, reply } of this.#held) out.tell(to, reply)
   }
 
-  /** What they tell of is lost, or nobody knows. */
+  /** Rejects the requests instead, because their entries were lost or have an unknown outcome. */
   reject (out: ReplySink): void {
     for (const { to, reply } of this.#held) reject({ replyTo: to, correlation: reply.correlation }, out)
   }
 }
 
-/** Another coordinator answers this, if the caller asks again. */
+/** Rejects a request, so that the caller retries at the next coordinator. */
 export function reject ({ replyTo, correlation }: Caller, out: ReplySink): void {
   out.tell(replyTo, undeliverable(correlation, 'restarting'))
 }
@@ -36,7 +39,7 @@ export function rejectSync (to: Caller, errorCode: number, out: ReplySink): void
   out.tell(to.replyTo, synced(to, { errorCode }))
 }
 
-/** The part of a request that has to be kept to answer it later. */
+/** Returns the part of a request that is needed to reply later. */
 export function caller ({ replyTo, correlation }: Caller): Caller {
   return { replyTo, correlation }
 }

@@ -1,24 +1,27 @@
 /**
- * Offsets that producers have committed inside transactions which have not ended, of all groups in one partition of `__consumer_offsets`. A part
- * of {@link GroupTable}: it changes by entries alone.
+ * The offsets that producers have committed inside open transactions, for all groups in one partition of
+ * `__consumer_offsets`. This is a part of {@link GroupTable}, so only log entries change it.
  *
  * ```
- *   offsets-pending ──▶ pending ── offsets-ended ──▶ commit: the group's, unless something newer was committed for the partition
- *                                              └──▶ abort: gone
+ *   offsets-pending ──▶ staged ── offsets-ended ──▶ commit: takes effect, unless a newer offset was committed
+ *                                             └──▶ abort: discarded
  * ```
- * What was put into the log last counts, whichever transaction ends first. Transactions are told apart by their numbers, so that a marker which
- * comes late ends none but its own.
+ * The offset that was written to the log last wins, whichever transaction ends first. Transactions are identified by
+ * their numbers, so a late marker cannot end a later transaction.
  */
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { OpenTransactions } from '../participants/outcomes.ts'
 import type { Usage } from './budget.ts'
 import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './group-entry.ts'
 
-/** Producers whose last ended transaction is remembered. The one that ended longest ago is forgotten: its late requests are refused by the coordinator. */
+/**
+ * The maximum number of producers whose last ended transaction is remembered. The oldest is evicted, and the
+ * transaction coordinator rejects its late requests.
+ */
 const endedMax = 50_000
-/** It is also forgotten after as long as its transactional id is. */
+/** An ended transaction is also forgotten after this time, which equals the expiry of transactional ids. */
 const endedMsMax = 7 * 24 * 3_600_000
-/** What an offset costs besides its metadata: an estimate. */
+/** The estimated memory cost of a staged offset, excluding its metadata. */
 export const stagedOffsetBytes = 128
 
 interface StagedOffset {
@@ -26,13 +29,13 @@ interface StagedOffset {
   readonly offset: SavedOffset
 }
 
-/** Of one partition: by producer, the newest last. */
+/** The staged offsets of one partition by producer id, newest last. */
 type Producers = Map<number, StagedOffset>
 
 interface OpenTransaction {
   readonly epoch: number
   readonly number: number
-  /** When its newest offsets came, in milliseconds since 1970. */
+  /** The time when the transaction last staged offsets, in milliseconds since 1970. */
   readonly at: number
   readonly groups: Set<string>
 }
@@ -59,14 +62,14 @@ export type SavedStaged = readonly [
 const keyOf = (topic: TopicId, partition: number): string => `${topic}/${partition}`
 
 export class StagedOffsets implements OpenTransactions {
-  /** By group, and by topic and partition. */
+  /** The staged offsets by group id, and then by topic and partition. */
   readonly #groups = new Map<string, Map<string, Producers>>()
-  /** By producer: each has one transaction at a time. */
+  /** The open transactions by producer id. A producer has one transaction at a time. */
   readonly #transactions = new Map<number, OpenTransaction>()
-  /** Each producer's last transaction that has ended, the oldest first. */
+  /** The last ended transaction of each producer, oldest first. */
   readonly #ended: Map<number, SavedEnd>
   readonly #usage: Usage
-  /** Grows with each offset that is pending no more: for those who wait for that. */
+  /** Counts the staged offsets that have been removed, so that waiting fetches can detect progress. */
   endedCount = 0
 
   constructor (usage: Usage, [transactions, groups, ended]: SavedStaged = [[], [], []]) {
@@ -80,7 +83,7 @@ export class StagedOffsets implements OpenTransactions {
     }
   }
 
-  /** There has never been a transaction. */
+  /** Whether no transaction is open or remembered. */
   get isUnused (): boolean {
     return this.#transactions.size === 0 && this.#ended.size === 0
   }
@@ -89,7 +92,7 @@ export class StagedOffsets implements OpenTransactions {
     return this.#groups.size === 0
   }
 
-  /** Whether the group waits for the end of a transaction. */
+  /** Whether the group has staged offsets. */
   has (id: string): boolean {
     return this.#groups.has(id)
   }
@@ -98,7 +101,10 @@ export class StagedOffsets implements OpenTransactions {
     return this.#groups.get(id)?.has(keyOf(topic, partition)) === true
   }
 
-  /** Topics in which something is pending. @param ids  of the groups; left out: all */
+  /**
+   * Returns the topics that have staged offsets.
+   * @param ids  the groups to search; all groups if omitted
+   */
   topics (ids: Iterable<string> = this.#groups.keys()): ReadonlySet<TopicId> {
     const topics = new Set<TopicId>()
     for (const id of ids) {
@@ -113,31 +119,32 @@ export class StagedOffsets implements OpenTransactions {
     return this.#transactions.get(producerId)?.epoch
   }
 
-  /** The number of the producer's open transaction. */
+  /** Returns the number of the producer's open transaction. */
   openFrom (producerId: number): number | undefined {
     return this.#transactions.get(producerId)?.number
   }
 
-  /** @returns the producers whose transactions have offsets here since `moment` or longer, and nothing newer */
+  /** Returns the producers whose open transactions last staged offsets at or before `moment`. */
   openSince (moment: number): number[] {
     return Array.from(this.#transactions).filter(([, { at }]) => at <= moment).map(([producerId]) => producerId)
   }
 
-  /** The transaction has offsets here, and no marker. */
+  /** Whether the transaction has staged offsets here and has no marker yet. */
   isOpen (producerId: number, number: number): boolean {
     return this.#transactions.get(producerId)?.number === number
   }
 
-  /** It, or a later one, has its marker. */
+  /** Whether this transaction, or a later one of the producer, has its marker. */
   hasEnded (producerId: number, number: number): boolean {
     return (this.#ended.get(producerId)?.[1] ?? -1) >= number
   }
 
-  /** @returns false: the transaction has ended */
+  /** Stages the entry's offsets. Returns false if their transaction has already ended. */
   add ({ id, at, producerId, epoch, number, topics }: OffsetsStaged): boolean {
     const open = this.#transactions.get(producerId)
     if (this.hasEnded(producerId, number) || (open !== undefined && open.number > number)) return false
-    // Its coordinator began a later one, so the marker was lost, and nobody knows the outcome.
+    // The producer has begun a later transaction, so the marker of the open one was lost. Its outcome is unknown, so
+    // abort it.
     if (open !== undefined && open.number < number) this.#close(producerId, false)
     const { groups } = this.#transactions.get(producerId) ?? { groups: new Set<string>() }
     this.#transactions.set(producerId, { epoch, number, at, groups: groups.add(id) })
@@ -145,7 +152,7 @@ export class StagedOffsets implements OpenTransactions {
     return true
   }
 
-  /** @returns what is committed by that */
+  /** Applies a marker, and returns the offsets that it commits. */
   end (
     { producerId, number, isCommit, at }: OffsetsEnded
   ): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {
@@ -158,7 +165,7 @@ export class StagedOffsets implements OpenTransactions {
     return open === undefined || open.number > number ? [] : this.#close(producerId, isCommit && open.number === number)
   }
 
-  /** Forgets producers whose last transaction ended long before an entry of this time. */
+  /** Forgets the producers whose last transaction ended more than `endedMsMax` before `entryAt`. */
   forgetEnded (entryAt: number): void {
     for (const [producerId, number, at] of this.#ended.values()) {
       if (at === undefined) this.#ended.set(producerId, [producerId, number, entryAt])
@@ -167,7 +174,7 @@ export class StagedOffsets implements OpenTransactions {
     }
   }
 
-  /** These partitions were committed without a transaction: that is newer than all that is pending for them. */
+  /** Discards the staged offsets of partitions that now have a newer, non-transactional commit. */
   outdate ({ id, topics }: OffsetsSaved): void {
     if (!this.#groups.has(id)) return
     for (const [topic, offsets] of topics) {
@@ -215,7 +222,8 @@ export class StagedOffsets implements OpenTransactions {
         const staged = producers.get(producerId)
         if (staged === undefined) continue
         if (isCommit) committed.push({ id, topic: staged.topic, committed: staged.offset })
-        // What others have pending for the partition since before is older than what is committed now.
+        // A commit also discards the offsets that other producers staged earlier for the partition, because they are
+        // older.
         for (const other of isCommit ? [...producers.keys()] : [producerId]) {
           this.#remove(id, key, other)
           if (other === producerId) break

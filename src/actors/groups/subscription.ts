@@ -1,13 +1,16 @@
 /**
- * The topics in a consumer's metadata. Groups treat metadata as bytes of the clients; only the question whether an offset
- * is still in use needs to look inside, and only at the part that all versions begin with:
- * `version int16, topics [length int16, UTF-8]` with a count of int32, big-endian.
+ * Parses the subscribed topics from a consumer's metadata. The coordinator otherwise treats metadata as opaque, and
+ * mainly needs the topics to tell whether an offset is still in use. Only the prefix that all versions share is read,
+ * in big-endian order: `version int16, count int32, topics [length int16, UTF-8]`.
  */
 import type { GroupChanged } from './group-entry.ts'
 
 const text = new TextDecoder()
 
-/** Returns the topics that the members of a generation read, or null if there are no members or one cannot be understood. */
+/**
+ * Returns the topics that the members of a generation subscribe to, or null if there are no members or a subscription
+ * cannot be parsed.
+ */
 export function topicsRead (generation: GroupChanged | undefined): string[] | null {
   if (generation?.protocolType !== 'consumer' || generation.members.length === 0) return null
   const topics = new Set<string>()
@@ -20,7 +23,7 @@ export function topicsRead (generation: GroupChanged | undefined): string[] | nu
   return [...topics]
 }
 
-/** Returns the topics, or null if the bytes are something else. */
+/** Returns the topics, or null if the bytes are not a subscription. */
 export function subscribedTopics (metadata: Uint8Array): Set<string> | null {
   const view = new DataView(metadata.buffer, metadata.byteOffset, metadata.byteLength)
   const topics = new Set<string>()

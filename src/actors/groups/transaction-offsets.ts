@@ -1,13 +1,14 @@
 /**
- * Offsets that producers commit inside transactions. Before the group hears of them, the transaction's coordinator says that this partition of
- * `__consumer_offsets` takes part: else nobody would ever tell it how the transaction ends.
+ * Handles the offsets that producers commit inside transactions. Before the group sees such a commit, the transaction
+ * coordinator must confirm that this partition of `__consumer_offsets` is a participant. Otherwise the partition would
+ * never get the transaction's marker.
  *
  * ```
- *   transaction-offset-commit ──▶ join-transaction ── yes ──▶ the group judges member and generation ──▶ offsets-pending
- *   write-markers ──▶ offsets-ended ◀── find-outcome, if no marker comes
+ *   transaction-offset-commit ──▶ join-transaction ── ok ──▶ the group checks member and generation ──▶ offsets-pending
+ *   write-markers ──▶ offsets-ended ◀── find-outcome, if no marker arrives
  * ```
- * The group judges after the yes, in the turn that decides: a rebalance in between gives the member's partitions to others, who have read the
- * older offsets.
+ * The group checks the member after the confirmation, in the same turn that proposes the entry. Otherwise a rebalance
+ * in between could give the member's partitions to other members, which would read the older offsets.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
@@ -27,14 +28,19 @@ import type { GroupEntry, OffsetsEnded, OffsetsStaged } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './messages.ts'
 
-/** A commit waits at most this long. The coordinator gets less, so that its answer arrives. */
+/**
+ * The longest time that a commit waits. The transaction coordinator gets a shorter timeout, so that its reply arrives
+ * in time.
+ */
 const heldMsMax = 6000
 const joinTimeoutMs = 5000
 const coordinatorMs = 4000
-/** Producers whose newest connection is known. The one that was heard longest ago is forgotten. */
+/**
+ * The maximum number of producers whose newest connection is remembered. The least recently seen producer is evicted.
+ */
 const connectionsMax = 50_000
 
-/** Where these groups are kept, and who knows the coordinators of transactions. */
+/** The partition that stores the groups, and the actor that routes requests to transaction coordinators. */
 export interface GroupsPlace {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
@@ -42,7 +48,7 @@ export interface GroupsPlace {
   readonly network: ActorId
 }
 
-/** Its transaction is known, and this partition takes part in it. */
+/** An offset commit whose transaction is confirmed to have this partition as a participant. */
 export interface JoinedCommit extends OffsetCommit {
   readonly transaction: Pick<OffsetsStaged, 'producerId' | 'epoch' | 'number'>
 }
@@ -50,21 +56,24 @@ export interface JoinedCommit extends OffsetCommit {
 export interface TransactionOffsetsOptions {
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
-  /** Undefined: groups in memory take no part in transactions. */
+  /** Undefined for in-memory groups, which cannot take part in transactions. */
   readonly place: GroupsPlace | undefined
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** A request on a connection from before this monotonic moment may have been retried at an earlier coordinator. */
+  /**
+   * A request on a connection opened before this monotonic time may already have been retried at an earlier
+   * coordinator.
+   */
   readonly inheritedAtMs: number
-  /** Requests that may wait for coordinators. */
+  /** The maximum number of commits that wait for transaction coordinators. */
   readonly waitingMax: number
 }
 
 export class TransactionOffsets {
   readonly #options: TransactionOffsetsOptions
-  /** By the question that is open for it. */
+  /** The waiting commits, by the correlation id of their `join-transaction` request. */
   readonly #inFlight = new Map<number, TransactionOffsetCommit>()
-  /** The newest connection over which a producer was heard. */
+  /** The newest connection of each producer, as the time when it was opened. */
   readonly #connections = new Map<number, number>()
   readonly #outcomes: Outcomes | undefined
 
@@ -79,7 +88,7 @@ export class TransactionOffsets {
     }
   }
 
-  /** Asks the transaction's coordinator, whose answer goes to {@link onReply}. */
+  /** Asks the transaction coordinator to confirm this partition as a participant. The reply goes to {@link onReply}. */
   join (request: TransactionOffsetCommit, out: Outbox): void {
     const { place, waitingMax } = this.#options
     if (place === undefined) return reject(request, out)
@@ -105,7 +114,9 @@ export class TransactionOffsets {
     )
   }
 
-  /** @returns false: this is no answer to a question of it; a commit, if it may go on to its group */
+  /**
+   * @returns the commit, if it may proceed to its group; otherwise whether the reply was to a request of this object
+   */
   onReply (reply: Reply, out: Outbox, now: number): boolean | JoinedCommit {
     const request = this.#inFlight.get(reply.correlation)
     if (request === undefined) return this.#outcomes?.onReply(reply, this.#options.table.staged, out, now) === true
@@ -118,7 +129,8 @@ export class TransactionOffsets {
       ? ErrorCode.TRANSACTION_ABORTABLE
       : errorForProducer(errorCode)
     if (rejection !== ErrorCode.NONE) respondToAll(request, rejection, out)
-    // Older producers keep their identity, so this may be of an earlier transaction, which must not put its offsets into the present one.
+    // Older producers keep their epoch between transactions, so this may be a late request from an earlier transaction.
+    // Its offsets must not become part of the current one.
     else if (!this.#acceptConnection(request)) respondToAll(request, ErrorCode.NETWORK_EXCEPTION, out)
     else {
       const { producerId, epoch } = request
@@ -127,7 +139,7 @@ export class TransactionOffsets {
     return true
   }
 
-  /** @returns false: the producer has a newer connection, or may have had one to an earlier coordinator */
+  /** @returns false if the producer has a newer connection, or may have had one to an earlier coordinator */
   #acceptConnection ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
     // Producers whose commit adds the partition get a new epoch with each transaction, which fences late requests.
     if (connection < (this.#connections.get(producerId) ?? (adds ? 0 : this.#options.inheritedAtMs))) return false
@@ -137,7 +149,9 @@ export class TransactionOffsets {
     return true
   }
 
-  /** Each marker counts once for its number. Answered when all of them are committed. */
+  /**
+   * Writes the markers, skipping those of transactions that have already ended. Replies once all of them are committed.
+   */
   end (request: WriteMarkers, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const { correlation, markers, replyTo } = request
@@ -163,7 +177,10 @@ export class TransactionOffsets {
     else decisions.decide(entries, done, out)
   }
 
-  /** Looks for transactions that hang: their coordinator has lost them, or this partition their marker. Call it now and then. */
+  /**
+   * Looks for hanging transactions, which their coordinator has forgotten or whose marker this partition has missed.
+   * Call it periodically.
+   */
   checkHanging (out: Outbox, now: number): void {
     const { table: { staged }, wallMs } = this.#options
     for (const producerId of staged.openSince(wallMs(now) - hangingPace.openMsMax)) {
@@ -171,13 +188,13 @@ export class TransactionOffsets {
     }
   }
 
-  /** @param outcome  of the producer's newest transaction; undefined: nobody knows one */
+  /** @param outcome  the outcome of the producer's newest transaction, or undefined if no coordinator knows one */
   #found (producerId: number, outcome: OutcomeKnown | undefined, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const number = staged.openFrom(producerId)!
     const isIt = outcome?.number === number
     if (isIt && outcome.outcome === 'open') return
-    // If there has been another one since, nobody knows how this one ended.
+    // If the producer has had a later transaction, the outcome of this one is unknown, so it is aborted.
     decisions.decide(
       [{ kind: 'offsets-ended', producerId, number, isCommit: isIt && outcome.outcome === 'committed', at }],
       () => {},
@@ -185,7 +202,7 @@ export class TransactionOffsets {
     )
   }
 
-  /** Clients send again what waits. */
+  /** Rejects the waiting commits, so that their clients retry. */
   deposed (out: Outbox): void {
     for (const request of this.#inFlight.values()) reject(request, out)
   }
@@ -203,7 +220,10 @@ function respondToAll (
   })
 }
 
-/** Where the transaction's coordinator cannot be asked, whoever asks again may find that it can. The group's coordinator is the right one. */
+/**
+ * Maps an unavailable transaction coordinator to an error that the producer simply retries. The original error would
+ * wrongly suggest that the group coordinator has moved.
+ */
 function errorForProducer (errorCode: number): number {
   switch (errorCode) {
     case ErrorCode.NOT_COORDINATOR:

@@ -1,7 +1,7 @@
 /**
- * One partition of an internal topic whose leader coordinates something, as `__consumer_offsets`. Each replica keeps the table of what is
- * committed; the one that leads has a coordinator, which decides. It is placed, moved, elected and drained like any partition, and holds no
- * records that clients could read.
+ * One partition of an internal topic whose leader runs a coordinator, such as `__consumer_offsets`. Every replica keeps
+ * a table of the committed state, and the leader also runs the coordinator, which makes the decisions. The partition is
+ * placed, moved, elected and drained like any other, but holds no records that clients could read.
  *
  * ```
  *   requests ──▶ coordinator ── entries ──▶ StateMachineHost ──▶ log ──▶ table, on every replica
@@ -25,35 +25,44 @@ import {
 } from '../../runtime/actor.ts'
 import { expectsReply, type PartitionConfigured, type PartitionRequest, rejection } from '../partition/messages.ts'
 
-/** Decides while its replica leads. A new one is made for each time: nothing that an earlier one took for true gets into it. */
+/**
+ * A coordinator, which makes decisions while its replica leads. A new one is created each time the replica becomes
+ * leader, so no state of an earlier coordinator carries over.
+ */
 export interface Coordinating {
-  /** Its replica leads, and the table is up to date. Called once, before all others. */
+  /** Called once and first, when the replica has become leader and the table is up to date. */
   led(out: Outbox, now: number): void
-  /** It coordinates no more; who waited for a decision has been told. Called last. */
+  /**
+   * Called last, when the replica has lost leadership. The host has already notified the requests that were waiting for
+   * a commit.
+   */
   deposed(out: Outbox): void
   receive(message: Message, out: Outbox, now: number): void
-  /** @returns whether it was the answer to one of its own questions */
+  /** @returns whether the reply was to one of this coordinator's own requests */
   onReply?(reply: Reply, out: Outbox, now: number): boolean
-  /** It has asked for the end of this turn, see {@link Outbox.turnEnd}. It may also come unasked. */
+  /**
+   * Called at the end of a turn if the coordinator has requested it, and possibly at other turn ends. See
+   * {@link Outbox.turnEnd}.
+   */
   turnEnd?(out: Outbox): void
-  /** Something may have been committed. */
+  /** Called after anything that may have committed entries. */
   settle(out: Outbox, now: number): void
   /** See {@link Actor.followDate}. */
   followDate?(out: Outbox, now: number): boolean
 }
 
-/** What the replica itself may be answered. */
+/** The kinds of replies that may be meant for the replica itself. */
 const replicaReplies: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
   'vote-read',
   'vote-saved',
   'undeliverable'
 ])
 
-/** Counted by whoever runs it. */
+/** The events that a shard reports to the broker's metrics. */
 export interface CoordinatorShardMetrics {
-  /** This replica began to lead, or ended. */
+  /** This replica has gained or lost leadership. */
   leading(leads: boolean): void
-  /** The log takes nothing until {@link accepting}. */
+  /** The log rejects writes until {@link accepting} is called. */
   rejecting(reason: string, error: unknown): void
   accepting(): void
 }
@@ -61,20 +70,20 @@ export interface CoordinatorShardMetrics {
 export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
   extends AnnouncementsOptions
 {
-  /** As the log has it: what the replica's state was made with. */
+  /** The opened entries of the log, from which the replica's state was built. */
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * @param inheritedAtMs  when the last entry of an earlier coordinator arrived here, by the monotonic clock. That
-   *                       coordinator may have served the retry of a request that is delayed on an older connection.
+   * @param inheritedAtMs  the monotonic time when the last entry of an earlier coordinator arrived here. That
+   *   coordinator may have served the retry of a request that is still delayed on an older connection.
    */
   readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
-  /** When this actor was restarted, by the monotonic clock. Left out: its log is older than every connection. */
+  /** The monotonic time when this actor was restarted. If omitted, its log is older than every connection. */
   readonly restartedAtMs?: number
-  /** Whether the coordinator takes a message. Its requests are refused where nobody coordinates. */
+  /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */
   readonly takes: (message: Message) => boolean
-  /** Whether it takes a request also while the log takes no entries. */
+  /** Whether the coordinator can serve a request even while the log rejects writes. */
   readonly needsNoLog: (request: Message) => boolean
-  /** What a topic's settings come to, with the broker's for the rest. */
+  /** Returns the log configuration for a topic's settings, with the broker's defaults for the rest. */
   readonly configOf: (settings: Readonly<Record<string, string>>) => LogConfig
   readonly metrics: CoordinatorShardMetrics
 }
@@ -87,7 +96,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   readonly #placed: PlacedReplica
   #coordinator: Coordinator | undefined
   #isRejecting = false
-  /** Where the log's entries end, and since when by the monotonic clock. */
+  /** The end of the log's entries, and the monotonic time when it last changed. */
   #entriesEnd: number
   #entriesEndSinceMs: number
 
@@ -107,7 +116,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     this.#placed = new PlacedReplica({ ...options, owner: this, onLeading: leads => options.metrics.leading(leads) })
   }
 
-  /** While it may decide. */
+  /** The coordinator, or undefined unless this replica leads. */
   get coordinator (): Coordinator | undefined {
     return this.#coordinator
   }
@@ -121,13 +130,13 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     if (this.#placed.receive(message, out, now)) return
     if (this.#options.takes(message)) {
       this.#handle(message, out, now)
-      // Whoever has nobody to ask whether it still leads may answer a read at once.
+      // A sole voter needs no quorum to confirm its leadership, so a read may complete at once.
       this.advanced(out, now)
     } else if (
       isReply(message) &&
       (this.#coordinator?.onReply?.(message, out, now) === true || !replicaReplies.has(message.kind))
     ) {
-      // Or it was for an earlier coordinator, and says nothing any more.
+      // The coordinator has handled the reply, or it was meant for an earlier coordinator and is dropped.
       this.advanced(out, now)
     } else if ('replyTo' in message) this.#respondAsPartition(message as PartitionRequest, out)
     else if (message.kind === 'partition-configured') {
@@ -155,7 +164,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     await this.#host.close()
   }
 
-  /** The host tells those who wait, before it lets anything else be committed. */
+  /** Does nothing, because the host notifies the waiting requests itself, before it applies any later commit. */
   deposed (): void {}
 
   advanced (out: Outbox, now: number): void {
@@ -165,7 +174,10 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     this.#watchLog()
   }
 
-  /** A follower that gives up what its new leader does not have refuses nothing that it would take otherwise. */
+  /**
+   * Reports when the log starts or stops rejecting writes. Truncation does not count, because a follower that truncates
+   * rejects nothing that it would otherwise accept.
+   */
   #watchLog (): void {
     const { metrics, replica: { log } } = this.#options
     const isRejecting = log.rejection !== undefined && (this.#isRejecting || log.rejection !== 'truncating')
@@ -194,12 +206,15 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     else if ('replyTo' in message) this.#sendOn(message as Request, out)
   }
 
-  /** Another coordinator answers this, if the caller asks again. */
+  /** Rejects a request, so that the caller retries at the current coordinator. */
   #sendOn ({ replyTo, correlation }: Request, out: Outbox): void {
     out.tell(replyTo, undeliverable(correlation, 'restarting'))
   }
 
-  /** There are no records that clients could read or write; how large it is may be asked of every partition. */
+  /**
+   * Rejects a partition request, because clients cannot read or write this partition. Only `describe-log` is served, as
+   * for any partition.
+   */
   #respondAsPartition (request: PartitionRequest, out: Outbox): void {
     if (!expectsReply(request)) return
     const { log, highWatermark } = this.#options.replica

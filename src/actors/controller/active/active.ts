@@ -1,7 +1,8 @@
 /**
- * The active controller: what the leader of the metadata group does besides what every broker's controller does. It alone decides.
- * Its state is ahead of the committed one by what it has decided; a decision is answered when it is committed. When it is not the
- * leader any more all of this is thrown away: what it had decided is committed by its successor, or was never told to anyone.
+ * The active controller: the extra role of the controller that leads the metadata group. Only the active controller
+ * makes decisions. Its state includes the decisions that are not committed yet, and it replies to a request once the
+ * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
+ * committed by the next leader or lost, and none of them was acknowledged.
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
@@ -46,27 +47,31 @@ import {
 } from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
 
-/** Partitions that move at one time because a broker is drained or replaced. */
+/** The maximum number of partitions that move at the same time because a broker is drained or replaced. */
 const movesMax = 100
-/** Partitions handed over to their preferred leaders in one look. */
+/** The maximum number of partitions that one check hands over to their preferred leaders. */
 const handOversMax = 20
 
 export interface ActiveParts {
   readonly options: ControllerOptions
   readonly leaders: LeadersTable
   readonly host: StateMachineHost<MetadataRecord, Metadata>
-  /** Where the peers' list comes from, for who joins. */
+  /** Returns the addresses of all brokers, for the reply to a broker that joins. */
   readonly peers: () => Extract<PlainReply, { kind: 'joined' }>['peers']
-  /** Tells the network actors of this broker what has changed: whoever is answered finds it there. */
+  /**
+   * Publishes metadata changes to this broker's network actors, so that they know a change before it is acknowledged.
+   */
   readonly publish: () => void
-  /** To the controller of a broker: of the one that leads, or of the one that is to. */
+  /**
+   * Sends a message to the controller of a broker: the current leader for a handover, the next leader for a takeover.
+   */
   readonly tell: (to: MemberId, message: HandOver | TakeOverRequest, out: Outbox) => void
 }
 
 export class Active {
   readonly term: number
   readonly sessions: Sessions
-  /** With everything that was decided. */
+  /** The metadata with all decisions applied, including uncommitted ones. */
   readonly state: MetadataState
   readonly #committed: MetadataState
   readonly #parts: ActiveParts
@@ -77,13 +82,16 @@ export class Active {
   readonly #unreachableLeaders = new UnreachableLeaders()
   readonly #lostGroups: LostGroups
   readonly #topicContext: TopicContext
-  /** Moves that have come to their end in this turn. */
+  /** The partitions whose reassignment has completed in this turn. */
   readonly #arrived = new Map<string, Place>()
-  /** The group of the metadata log as it was last asked for. */
+  /** The target configuration that was last requested for the metadata group, as JSON. */
   #wanted = ''
   #now: number
 
-  /** @param committed  all that the log holds: nothing of it may be waiting for its commit. Goes on with what is committed later */
+  /**
+   * @param committed  the committed metadata, which must cover the whole log at this point. The caller keeps applying
+   *   later commits to it.
+   */
   constructor (committed: MetadataState, parts: ActiveParts, now: number) {
     const { options } = parts
     this.#committed = committed
@@ -109,11 +117,11 @@ export class Active {
       partitionsMax: options.partitionsMax,
       shortageFor: options.shortageFor
     }
-    // Nobody knows who was there a moment ago: a whole session for everybody.
+    // A new active controller does not know which brokers were alive, so every broker gets a full session.
     for (const nodeId of this.state.brokers.keys()) this.sessions.begin(nodeId, now)
   }
 
-  /** It is the leader no more. */
+  /** Called when this controller has lost leadership. */
   end (out: Outbox): void {
     this.#elections.abandon(out)
   }
@@ -234,7 +242,7 @@ export class Active {
         return this.#register(decideJoin(request.body, { state, isReachable: this.#isReachable }))
       case 'register-broker':
         return this.#register(decideRegistration(request, { state, isReachable: this.#isReachable }))
-      // Forwarded by a newer program: an exception here would be the end of every controller that becomes the active one.
+      // A newer version forwarded this request. Throwing here would crash every controller that becomes active.
       default:
         return [[], notKnown(request)]
     }
@@ -245,7 +253,7 @@ export class Active {
   ): [readonly MetadataRecord[], PlainReply] {
     const { clusterId, founders, nodeId: self } = this.#options
     if (errorCode === ErrorCode.NONE) {
-      // Another folder, or none since it was struck off: what the broker said in its earlier life is over.
+      // The broker has a new data folder, or had been unregistered, so its old session no longer applies.
       if (this.state.memberOf(nodeId) !== member) this.sessions.forget(nodeId)
       this.sessions.begin(nodeId, this.#now)
     }
@@ -273,7 +281,10 @@ export class Active {
     }, out)
   }
 
-  /** Answers when the records are committed; without any, when all earlier ones are, as the answer may tell of those. */
+  /**
+   * Replies once the records are committed. Without records, it waits for all earlier ones, because the reply may
+   * depend on them.
+   */
   #conclude (
     records: readonly MetadataRecord[],
     request: ActiveRequest,
@@ -304,7 +315,7 @@ export class Active {
     this.#parts.host.decide(records, decided, out)
   }
 
-  /** For what nobody waits for. */
+  /** Commits records that no request is waiting for. */
   #commitQuietly (records: readonly MetadataRecord[], out: Outbox): void {
     if (records.length > 0) this.#commit(records, () => {}, out)
   }
@@ -313,33 +324,39 @@ export class Active {
     return this.#parts.host.canDecide
   }
 
-  // ---- who is there
+  // ---- broker liveness
 
-  /** A broker says that it is there. */
+  /** Handles a broker's beat, and unfences the broker if it is ready. */
   beat (nodeId: NodeId, beat: Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>, out: Outbox, now: number): void {
     this.#now = now
     this.sessions.beat(nodeId, beat, now)
     if (!beat.ready || this.state.brokers.get(nodeId)?.fenced !== true || !this.#canDecide) return
     this.#options.note({ broker: nodeId }, 'broker is back')
-    // Perhaps the cluster waited for this one's upgrade. Were it live before the level is raised, it could become the broker that runs the groups in
-    // memory, without their offsets.
+    // This broker's upgrade may be the last one that the cluster needed, so raise the feature level first. If the
+    // broker were unfenced first, it could become the in-memory group coordinator without having the groups' offsets.
     this.#finalize(out)
     this.#commitQuietly([{ kind: 'broker-unfenced', nodeId }], out)
   }
 
-  /** The links have lost a broker, or found it again. */
+  /** Records that the link to a broker went down or came up. */
   link (nodeId: NodeId, up: boolean): void {
     this.sessions.link(nodeId, up)
   }
 
-  /** Its session is not over. What cannot be taken back goes by this alone: a link is silent now and then. */
+  /**
+   * Whether the broker's session has not expired. Irreversible decisions use only this test, because links go down
+   * briefly now and then.
+   */
   readonly #isReachable = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || !this.sessions.isExpired(nodeId, this.#now)
 
   readonly #isAlive = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || this.sessions.isAlive(nodeId, this.#now)
 
-  /** Brokers that may be given partitions: those that are there, or those that are not and should be. */
+  /**
+   * Returns the brokers that may be assigned partitions: the live ones if `live` is true, otherwise the unavailable
+   * ones.
+   */
   #candidates (live: boolean): Candidate[] {
     const candidates: Candidate[] = []
     for (const broker of this.state.brokers.values()) {
@@ -349,7 +366,7 @@ export class Active {
       candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: this.sessions.bytesOf(nodeId) })
     }
     const { nodeId, member, registration: { rack } } = this.#options
-    // A broker alone whose registration could not be written yet.
+    // This is a standalone broker whose registration could not be written yet.
     if (live && !this.state.brokers.has(nodeId)) {
       candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: 0 })
     }
@@ -394,7 +411,7 @@ export class Active {
     }
   }
 
-  /** Something is new about the leader of a partition. */
+  /** Handles a new report from a partition's leader, which may complete an election or a reassignment. */
   leaderChanged (id: TopicId, partition: PartitionIndex, out: Outbox): void {
     const leadership = this.#parts.leaders.get(id, partition)
     const assignment = this.state.topics.get(id)?.partitions[partition]
@@ -405,7 +422,7 @@ export class Active {
     out.turnEnd()
   }
 
-  // ---- what time brings
+  // ---- end of turn and timers
 
   turnEnd (out: Outbox): void {
     if (this.#arrived.size === 0 || !this.#canDecide) return
@@ -413,7 +430,7 @@ export class Active {
     this.#arrived.clear()
     const records: MetadataRecord[] = []
     for (const place of places) {
-      // Something else may have been decided since: then it has not arrived where it is to be now.
+      // A later decision may have changed the target, in which case the reassignment is not complete.
       const assignment = this.state.topics.get(place.id)?.partitions[place.partition]
       const leadership = this.#parts.leaders.get(place.id, place.partition)
       if (assignment !== undefined && leadership !== undefined && hasArrived(assignment, leadership)) {
@@ -466,7 +483,7 @@ export class Active {
     this.#commitQuietly([{ kind: 'feature-finalized', level }, ...groupsToCome(level, this.#topicContext)], out)
   }
 
-  /** A broker that nobody can join works at its own highest level from its start on. */
+  /** Raises a standalone broker, which no other broker can join, to its highest feature level at startup. */
   finalizeAlone (out: Outbox): void {
     const { nodeId, registration: { features } } = this.#options
     const hasOthers = [...this.state.brokers.keys()].some(other => other !== nodeId)

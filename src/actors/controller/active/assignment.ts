@@ -1,40 +1,40 @@
 /**
- * Which brokers hold which partition. Each topic is spread evenly first, as its load comes together; among brokers that are equal
- * in that, the one with less of everything else is taken. Replicas go to different racks as long as there are such. The same input
- * gives the same answer: nothing here is left to chance.
+ * Assigns partitions to brokers. The first goal is to spread each topic evenly, because its partitions are busy at the
+ * same time. Ties go to the broker with the lower overall load. The replicas of a partition go to different racks as
+ * far as possible. The result is deterministic.
  */
 import type { MemberId, NodeId } from '../../../base/domain/ids.ts'
 import type { Members } from '../metadata/record.ts'
 
-/** A broker that may be given partitions, and what it has already. */
+/** A broker that may be assigned partitions, with its current load. */
 export interface Candidate {
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly rack: string | null
-  /** Of all topics. */
+  /** The number of replicas on the broker, over all topics. */
   readonly replicas: number
-  /** Partitions of all topics that it is the preferred leader of. */
+  /** The number of partitions whose preferred leader is this broker, over all topics. */
   readonly leaders: number
-  /** On its disk, as it last said. */
+  /** The disk usage that the broker last reported. */
   readonly bytes: number
 }
 
-/** A candidate while partitions are given out. `own` counts those of the topic at hand. */
+/** A candidate's running counts during assignment. `own` and `ownLeaders` count only the topic being assigned. */
 interface Tally {
   readonly candidate: Candidate
   own: number
   ownLeaders: number
   replicas: number
   leaders: number
-  /** How many partitions of the topic it holds together with each other one. */
+  /** The number of the topic's partitions that this candidate shares with each other candidate. */
   readonly together: Map<Tally, number>
 }
 
 export interface Wanted {
   readonly partitions: number
-  /** At most as many as there are candidates. */
+  /** The replication factor, which must not exceed the number of candidates. */
   readonly replicas: number
-  /** Of the partitions that the topic has. */
+  /** The replicas of the topic's existing partitions. */
   readonly existing: readonly Members[]
 }
 
@@ -62,7 +62,10 @@ export function assignPartitions (
   })
 }
 
-/** Returns who is to stand in for a replica that leaves; undefined when no candidate is left. `stay` may hold members that are no candidates. */
+/**
+ * Returns the member that replaces a departing replica, or undefined if no candidate is left. `stay` may include
+ * members that are not candidates.
+ */
 export function chooseReplacement (
   candidates: readonly Candidate[],
   stay: Members,
@@ -83,11 +86,13 @@ function tallyOf (candidate: Candidate): Tally {
   }
 }
 
-/** Picks one after the other: from the rack with the fewest replicas of this partition, there who has the least. */
+/**
+ * Picks replicas one at a time: the least loaded broker in the racks that have the fewest replicas of this partition.
+ */
 function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArray<string | null>): Tally[] {
   const usedRacks = new Map<string | null, number>()
   for (const rack of racks) usedRacks.set(rack, (usedRacks.get(rack) ?? 0) + 1)
-  // A broker that names no rack stands alone.
+  // A broker without a rack counts as a rack of its own.
   const rackUse = ({ candidate: { rack } }: Tally): number => rack === null ? 0 : usedRacks.get(rack) ?? 0
   const chosen: Tally[] = []
   while (chosen.length < count) {
@@ -112,7 +117,10 @@ function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArr
   return chosen
 }
 
-/** Of equals, one that shares less with those that were chosen: when a broker is lost, its work goes to many. */
+/**
+ * Whether `a` is less loaded than `b`. A tie goes to the broker that shares fewer partitions with those already chosen,
+ * so that the work of a failed broker spreads over many others.
+ */
 function hasLess (a: Tally, b: Tally, chosen: readonly Tally[]): boolean {
   const shared = (tally: Tally): number => chosen.reduce((sum, other) => sum + (tally.together.get(other) ?? 0), 0)
   const difference = a.own - b.own || shared(a) - shared(b) || a.replicas - b.replicas ||
@@ -120,7 +128,10 @@ function hasLess (a: Tally, b: Tally, chosen: readonly Tally[]): boolean {
   return difference < 0
 }
 
-/** For each set the one that leads: nobody leads two partitions more than another one, as far as racks allow that. */
+/**
+ * Chooses a leader for each replica set, so that the brokers' leader counts differ by at most one, as far as racks
+ * allow.
+ */
 function chooseLeaders (sets: Tally[][], tallies: readonly Tally[]): Tally[] {
   const leaders = sets.map(set => {
     const leader = set.reduce((best, tally) => leadsLess(tally, best) ? tally : best)
@@ -143,8 +154,10 @@ function leadsLess (a: Tally, b: Tally): boolean {
 }
 
 /**
- * Takes one partition from who leads the most, along the shortest way on which everybody passes one on, to somebody who leads at
- * least two fewer. @returns false when there is no such way
+ * Moves one leadership from the broker that leads the most partitions to a broker that leads at least two fewer. It
+ * uses the shortest chain of brokers in which each passes one leadership to the next.
+ *
+ * @returns false if there is no such chain
  */
 function passOn (sets: ReadonlyArray<readonly Tally[]>, leaders: Tally[], tallies: readonly Tally[]): boolean {
   const most = tallies.reduce((best, tally) => tally.ownLeaders > best.ownLeaders ? tally : best)
@@ -171,8 +184,9 @@ function passOn (sets: ReadonlyArray<readonly Tally[]>, leaders: Tally[], tallie
 }
 
 /**
- * Where nobody can pass a partition on to who leads the least: that one takes the place of who leads the most in a partition, and
- * gives up to it the place of a follower in another. Everybody holds as many replicas as before.
+ * The fallback when `passOn` finds no chain. The broker with the fewest leaderships replaces the broker with the most
+ * as the leader of one partition, and gives that broker its place as a follower of another. Every broker keeps its
+ * replica count.
  */
 function exchange (sets: Tally[][], leaders: Tally[], tallies: readonly Tally[]): boolean {
   const most = tallies.reduce((best, tally) => tally.ownLeaders > best.ownLeaders ? tally : best)
@@ -193,7 +207,7 @@ function exchange (sets: Tally[][], leaders: Tally[], tallies: readonly Tally[])
   return true
 }
 
-/** Whether the replicas of a partition are in as many racks with `comes` in the place of `goes`. */
+/** Whether a partition's replicas span at least as many racks when `comes` replaces `goes`. */
 function fits (set: readonly Tally[], goes: Tally, comes: Tally): boolean {
   const { rack } = comes.candidate
   return rack === null || rack === goes.candidate.rack ||

@@ -1,4 +1,4 @@
-/** What becomes of requests about brokers, features and the replicas of partitions. Nothing changes here. */
+/** Decides requests about brokers, feature levels and reassignments. These functions change no state. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
 import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
@@ -18,7 +18,7 @@ import { brokersNeeded, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 
-/** For the whole request. */
+/** The outcome of a whole request. */
 export interface Verdict {
   readonly records: readonly MetadataRecord[]
   readonly errorCode: number
@@ -28,7 +28,7 @@ export interface Verdict {
 const allowed = (...records: MetadataRecord[]): Verdict => ({ records, errorCode: ErrorCode.NONE, errorMessage: null })
 const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
-/** @param others  how many other brokers can be given partitions */
+/** @param others  the number of other brokers that can be assigned partitions */
 export function decideDrain (
   { nodeId, drain }: Pick<DrainBroker, 'nodeId' | 'drain'>,
   state: MetadataState,
@@ -82,13 +82,16 @@ export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state:
   return allowed({ kind: 'feature-finalized', level })
 }
 
-/** A founder that has not registered. */
+/** Returns a founder that has not registered yet, if there is one. */
 function unknownFounder ({ members, brokers }: MetadataState): NodeId | undefined {
   for (const { nodeId, registered } of members.values()) if (!registered && !brokers.has(nodeId)) return nodeId
   return undefined
 }
 
-/** The level that all brokers could work at, those that are not there now included. Of a founder that has not registered nobody knows. */
+/**
+ * Returns the highest feature level that all brokers support, including those that are down. Returns the current level
+ * while a founder has not registered, because its levels are unknown.
+ */
 export function commonLevel (state: MetadataState): number {
   let level = Infinity
   if (unknownFounder(state) !== undefined) return state.featureLevel
@@ -175,7 +178,7 @@ export function listReassignments (
   const listed: Reassignment[] = []
   const list = (topic: string, partition: PartitionIndex, assignment: Parameters<typeof nodesOf>[0]): void => {
     const nodes = nodesOf(assignment, state)
-    // A folder in the place of another one of the same node: to clients nothing moves.
+    // If a node only replaces one data folder with another, clients see no reassignment.
     if (nodes.adding.length + nodes.removing.length > 0) listed.push({ topic, partition, ...nodes })
   }
   if (partitions === null) {

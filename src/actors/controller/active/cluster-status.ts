@@ -1,4 +1,4 @@
-/** The state of the cluster for people and their tools, as the active controller sees it. */
+/** Describes the cluster for operators and their tools, as the active controller sees it. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId } from '../../../base/domain/ids.ts'
 import type { PlainReply } from '../replies.ts'
@@ -63,7 +63,7 @@ function partitionsStatus (
       if (leadership === undefined) leaderless++
       else add(leads, leadership.leader)
       const late = targetOf(assignment).filter(member => leadership?.inSync.includes(member) !== true)
-      // A folder that was replaced is missing to the one in its place.
+      // A replica in a replaced data folder counts as lagging on the node's current folder.
       for (const member of late) add(behind, state.memberOf(state.nodeOf(member)!) ?? member)
       if (late.length > 0) underReplicated++
     }

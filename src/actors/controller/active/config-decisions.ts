@@ -1,4 +1,4 @@
-/** What the settings of a topic become by a request, and whether they may. */
+/** Applies requested changes to a topic's settings, and validates the result. */
 import { pendingProblem } from '../../../base/domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../base/config/setting-value.ts'
 import { readTopicSetting, topicSetting } from '../../../base/config/topic-config.ts'
@@ -11,13 +11,13 @@ export type DecidedConfig =
   { readonly problem: string } |
   { readonly problem?: undefined, readonly config: Config, readonly changed: boolean }
 
-/** What a topic's settings must fit. */
+/** The facts that a topic's settings are validated against. */
 export interface ConfigContext {
   readonly replicas: number
   readonly featureLevel: number
 }
 
-/** Returns the settings of a new topic as they are kept, or why no topic may have them. */
+/** Returns the settings of a new topic in their stored form, or the reason why they are invalid for any topic. */
 export function newConfig (given: Config): DecidedConfig {
   return changedConfig(
     {},
@@ -63,7 +63,9 @@ function insyncProblem (config: Config, replicas: number): string | undefined {
   }: no write with acks=all could ever be answered`
 }
 
-/** Values that do not change are not checked again: an earlier version may have accepted more. */
+/**
+ * Applies the changes. Unchanged values are not validated again, because an earlier version may have been more lenient.
+ */
 function changedConfig (
   before: Config,
   { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>

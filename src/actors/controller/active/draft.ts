@@ -1,4 +1,7 @@
-/** What one request gives out, topic after topic: each one finds the brokers with what those before it were given. */
+/**
+ * The partition assignments of one request. Each topic's placement counts the load added by earlier topics in the
+ * request.
+ */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../base/domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
@@ -8,14 +11,14 @@ import type { MetadataState } from '../metadata/state.ts'
 
 export interface TopicContext {
   readonly state: MetadataState
-  /** Brokers that may be given partitions and are there. */
+  /** Returns the live brokers that may be assigned partitions. */
   readonly live: () => Candidate[]
-  /** Those that are not there at this moment, and belong to the cluster all the same. */
+  /** Returns the brokers that may be assigned partitions but are currently unavailable. */
   readonly spare: () => Candidate[]
   readonly random: RandomSource
   readonly defaultPartitions: number
   readonly defaultReplicas: number
-  /** Partitions of all topics together. */
+  /** The maximum number of partitions over all topics. */
   readonly partitionsMax: number
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   readonly shortageFor?: ((partitions: number) => string | undefined) | undefined
@@ -37,7 +40,7 @@ export class Draft {
     this.#context = context
   }
 
-  /** Brokers of the cluster that may be given partitions, there or not. */
+  /** The number of brokers that may be assigned partitions, whether they are live or not. */
   get brokers (): number {
     const [live, spare] = this.#candidates
     return live.length + spare.length
@@ -49,7 +52,10 @@ export class Draft {
     return [this.#live, this.#spare]
   }
 
-  /** Returns why a user cannot have so many more partitions. Room is kept for the topics that the cluster has yet to make for itself. */
+  /**
+   * Returns why a user cannot add this many partitions, if there is a reason. Capacity is reserved for the internal
+   * topics that do not exist yet.
+   */
   capacityProblem (partitions: number): Problem | undefined {
     const { state, partitionsMax } = this.#context
     const added = this.#partitions + partitions + partitionsToCome(state)
@@ -59,7 +65,7 @@ export class Draft {
     return this.shortage(added)
   }
 
-  /** Returns why the broker cannot open so many more partitions. */
+  /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   shortage (partitions: number): Problem | undefined {
     const shortage = this.#context.shortageFor?.(partitions)
     return shortage === undefined ? undefined : problem(ErrorCode.INVALID_PARTITIONS, shortage)
@@ -76,7 +82,7 @@ export class Draft {
       )
     }
     if (replicas <= live.length) return assignPartitions(live, { partitions, replicas, existing })
-    // While a broker restarts topics can be made as ever, as long as a majority of their replicas is there.
+    // Topics can still be created while a broker restarts, as long as a majority of their replicas is live.
     if (live.length * 2 <= replicas) {
       return problem(
         ErrorCode.INVALID_REPLICATION_FACTOR,

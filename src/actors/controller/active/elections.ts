@@ -1,6 +1,6 @@
 /**
- * Leaders that were asked to hand over to somebody, and who waits to hear that it has happened. A hand-over may fail without a word
- * (the leader is gone, the other one fell behind), so each wait has an end.
+ * Tracks the requests that wait for leadership transfers to complete. A transfer can fail silently (the leader has
+ * died, or its successor fell behind), so every wait has a deadline.
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
@@ -8,14 +8,14 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'
 import type { PartitionResult } from '../messages.ts'
 
-/** Requests that may wait at one time. */
+/** The maximum number of waiting requests. */
 const openMax = 1000
 
 export interface Awaited {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly to: MemberId
-  /** Of the request's results. */
+  /** The partition's index in the results of the request. */
   readonly index: number
 }
 
@@ -38,10 +38,10 @@ export class Elections {
     else finish(election, out)
   }
 
-  /** A partition is led by `leader` now. */
+  /** Records that `leader` now leads the partition. */
   led (topicId: TopicId, partition: PartitionIndex, leader: MemberId, out: Outbox): void {
     for (const election of this.#open) {
-      // A request may name it twice.
+      // A request may list the same partition twice.
       election.awaited = election.awaited.filter(awaited =>
         awaited.topicId !== topicId || awaited.partition !== partition || awaited.to !== leader
       )
@@ -53,7 +53,7 @@ export class Elections {
     this.#finishWhere(({ deadline }) => deadline <= now, out)
   }
 
-  /** This controller is not the active one any more. */
+  /** Replies to all waiting requests, because this controller is no longer active. */
   abandon (out: Outbox): void {
     this.#finishWhere(() => true, out)
   }
@@ -66,7 +66,7 @@ export class Elections {
   }
 }
 
-/** What has not happened by now may still happen. */
+/** Replies to a request. Incomplete transfers are reported as timed out, although they may still complete. */
 function finish ({ respond, results, awaited }: Election, out: Outbox): void {
   for (const { index } of awaited) {
     results[index] = {

@@ -1,4 +1,4 @@
-/** The topics that the cluster makes for itself: how they come to be, and how they get all their replicas once there are brokers for them. */
+/** Creates the internal topics, and brings them to their full replication factor once there are enough brokers. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import {
@@ -24,7 +24,10 @@ import { targetOf, type MetadataState, type TopicState } from '../metadata/state
 import { moveTo } from './reassignment.ts'
 import type { Decision } from './topic-decisions.ts'
 
-/** Asking again, or by several brokers at once, makes nothing more. A user's topic of that name, of a time before it meant anything, gets another one. */
+/**
+ * Creates an internal topic. Repeated or concurrent requests create it only once. If a user's topic took the name
+ * before it was reserved, that topic is renamed.
+ */
 export function decideInternalTopic (
   { name }: Pick<CreateInternalTopic, 'name'>,
   context: TopicContext
@@ -93,14 +96,15 @@ function freeName (wanted: string, state: MetadataState): string {
   return name
 }
 
-// ---- groups that were in memory
+// ---- migration of in-memory groups
 
 /**
- * What comes with the feature level of internal topics in a cluster that has worked below it. The live broker with the lowest number has
- * the groups in memory. So it alone gets their topic, which stays closed until that broker has written them into it.
+ * Returns the records that create `__consumer_offsets` when an existing cluster is raised to the feature level of
+ * internal topics. The live broker with the lowest node id holds the groups in memory, so it gets all partitions of the
+ * topic. The topic stays closed until that broker has written the groups into it.
  */
 export function groupsToCome (level: number, { state, random }: TopicContext): MetadataRecord[] {
-  // Nobody can have committed an offset where there is no topic.
+  // A cluster without topics has no committed offsets to migrate.
   if (state.featureLevel >= internalTopicsLevel || level < internalTopicsLevel || state.topics.size === 0) return []
   const [holder] = [...state.brokers.values()].filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)
   if (holder === undefined) return []
@@ -116,7 +120,10 @@ export function groupsToCome (level: number, { state, random }: TopicContext): M
   }]
 }
 
-/** `isLost`: nobody has the groups any more. A word that comes late, or twice, finds the topic open. */
+/**
+ * Opens `__consumer_offsets`, or recreates it if the in-memory groups are lost (`isLost`). A late or repeated request
+ * finds the topic open and does nothing.
+ */
 export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, context: TopicContext): MetadataRecord[] {
   const closed = closedGroups(context.state)
   if (closed === undefined) return []
@@ -125,28 +132,30 @@ export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, contex
     : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
 }
 
-/** Another topic, so that nothing which the old one's broker still does can meet it. */
+/** Recreates the topic under a new id, so that late writes by the broker that held the old topic cannot reach it. */
 function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRecord[] {
   const created = createTopic(name, context)
   return 'errorCode' in created ? [] : [{ kind: 'topic-deleted', id }, created]
 }
 
 /**
- * Waits for the broker that has the groups in memory, and gives them up with it. A broker that is only paused or cut off may still have them,
- * and must not coordinate them beside the new topic:
+ * Abandons the in-memory groups if the broker that holds them stays away. A broker that is only paused or cut off may
+ * still have the groups, and must stop coordinating them before the new topic opens:
  *
  * ```
- *   silent for a session ──▶ fenced, committed ── as long again ──▶ the topic is made anew, open and empty
- *                                └─▶ the broker hears of that, or of no active controller: either way it answers no group any more
+ *   silent for a session ──▶ fenced, committed ── another session ──▶ the topic is recreated, open and empty
+ *                                └─▶ the broker learns of it, or loses the active controller;
+ *                                    either way it stops serving groups
  * ```
- * It counts from the committed word, as a controller that was paused finds everybody silent, and may have been deposed.
+ * The second wait starts when the fencing is committed, because a controller that was paused sees all brokers as
+ * silent, and may have been deposed.
  */
 export class LostGroups {
   readonly #graceMs: number
-  /** Since when the broker has been fenced. */
+  /** The time since which the broker that holds the groups has been fenced. */
   #since: number | undefined
 
-  /** @param graceMs  longer than any broker believes in a leader that it does not hear */
+  /** @param graceMs  must exceed the time for which a broker keeps trusting a leader that it no longer hears from */
   constructor (graceMs: number) {
     this.#graceMs = graceMs
   }
@@ -166,7 +175,9 @@ export class LostGroups {
 
 // ---- replicas
 
-/** Returns at most `count` records that give internal topics the replicas which there were no brokers for before. */
+/**
+ * Returns at most `count` records that add the replicas which internal topics lack because there were too few brokers.
+ */
 export function missingReplicas ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
   const records: PartitionReassigned[] = []
   if (candidates.length < internalReplicas) return records
@@ -206,7 +217,10 @@ function completed (
   return members
 }
 
-/** One of them leads all partitions as long as it is alone: now they are shared out. */
+/**
+ * Puts the member that is the preferred leader of the fewest other partitions first. This spreads the leaderships,
+ * which one broker held while it was alone.
+ */
 function leastLeaderFirst (members: Members, others: readonly Members[]): Members {
   const leads = (member: MemberId): number => others.filter(([leader]) => leader === member).length
   const leader = members.reduce((least, member) => leads(member) < leads(least) ? member : least)

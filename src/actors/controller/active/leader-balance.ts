@@ -1,14 +1,14 @@
 /**
- * Brings partitions back to their preferred leaders: after a broker's restart everything it led is led by others. Not at once (it may
- * be about to stop again), and a few at a time.
+ * Moves leadership back to the preferred leaders, because a restarted broker leads nothing. The handovers start after a
+ * grace period, as the broker may be about to stop again, and happen a few at a time.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { choosePreferred, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {
-  /** So long must the preferred leader have been able to lead. */
+  /** How long the preferred leader must have been able to lead before it gets the partition. */
   readonly graceMs: number
-  /** Hand-overs of one look. */
+  /** The maximum number of handovers per check. */
   readonly handOversMax: number
 }
 
@@ -21,14 +21,17 @@ export interface Preferred {
 
 export class LeaderBalance {
   readonly #limits: BalanceLimits
-  /** Since when each partition that is led by another could be led by its preferred leader. */
+  /** For each partition that another replica leads, the time since which its preferred leader has been able to lead. */
   #since = new Map<string, number>()
 
   constructor (limits: BalanceLimits) {
     this.#limits = limits
   }
 
-  /** Looks at all partitions. A hand-over that comes to nothing is asked for again after the same patience. */
+  /**
+   * Checks all partitions and returns the handovers that are due. A failed handover is retried after another grace
+   * period.
+   */
   check (context: LeaderContext, now: number): Preferred[] {
     const { state, leaders } = context
     const since = new Map<string, number>()

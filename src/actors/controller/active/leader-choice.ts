@@ -1,4 +1,4 @@
-/** Who should lead what, and which leaders are to hand over for that: pure questions to the tables. */
+/** Pure functions that choose partition leaders and plan the necessary handovers. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex } from '../../../base/domain/ids.ts'
 import type { LeadersTable, Leadership } from '../leaders-table.ts'
@@ -8,18 +8,18 @@ import { targetOf, type Assignment, type MetadataState, type TopicState } from '
 export interface LeaderContext {
   readonly state: MetadataState
   readonly leaders: LeadersTable
-  /** It may be given something to lead: it is there, and meant to stay. */
+  /** Whether a member may become a leader: its broker is live, and is neither draining nor shutting down. */
   readonly mayLead: (member: MemberId) => boolean
 }
 
-/** A partition to be handed over, or why it is not. */
+/** The member that a partition is handed over to, or the reason why there is no handover. */
 export type Choice =
   { readonly to: MemberId } |
   { readonly to?: undefined, readonly errorCode: number, readonly errorMessage: string }
 
 const rejection = (errorCode: number, errorMessage: string): Choice => ({ errorCode, errorMessage })
 
-/** Who the preferred leader's election would make the leader. */
+/** Returns the outcome of a preferred leader election. */
 export function choosePreferred (
   assignment: Assignment,
   leadership: Leadership | undefined,
@@ -38,7 +38,10 @@ export function choosePreferred (
   return { to: preferred }
 }
 
-/** Who is to lead instead of the present leader: `wanted`, or whoever leads least of those that could. */
+/**
+ * Chooses the successor of the current leader: `wanted` if given, otherwise the eligible replica that leads the fewest
+ * partitions.
+ */
 export function chooseSuccessor (
   assignment: Assignment,
   leadership: Leadership | undefined,
@@ -74,7 +77,7 @@ export interface Election {
   readonly found: { readonly topic: TopicState, readonly assignment: Assignment } | undefined
 }
 
-/** The partitions that a request names; all there are for null. */
+/** Yields the partitions that a request lists, or all partitions if `partitions` is null. */
 export function* electionsOf (
   partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }> | null,
   state: MetadataState
@@ -111,7 +114,7 @@ export interface HandOverPlan {
   >
 }
 
-/** What a request for other leaders comes to. */
+/** Plans the handovers for a request to elect or transfer leaders. */
 export function planHandOver (
   request: Pick<ElectLeaders, 'kind' | 'preferred' | 'partitions'> | Pick<TransferLeaders, 'kind' | 'partitions'>,
   context: LeaderContext
@@ -157,7 +160,7 @@ function transferChoice (
   leads: (member: MemberId) => number
 ): Choice {
   if (wanted === noNode) return chooseSuccessor(assignment, leadership, undefined, context, leads)
-  // A node may have two members here while its folder is replaced: the one that is meant to stay.
+  // A node may have two members in this partition while its data folder is replaced. Use the one that stays.
   const member = targetOf(assignment).find(member => context.state.nodeOf(member) === wanted)
   return member === undefined
     ? rejection(ErrorCode.REPLICA_NOT_AVAILABLE, `broker ${wanted} holds no replica of the partition`)

@@ -1,7 +1,7 @@
 /**
- * Who votes in the metadata group. Everybody else follows it as learner. A voter that is merely gone stays one, however long it is
- * gone: who would replace it on a timeout's word could end with two groups that each think the other one dead. It is replaced when
- * its node comes back with another folder, is drained, or was struck off.
+ * Chooses the voters of the metadata group. All other brokers are learners. A voter that is merely unreachable stays a
+ * voter for however long that lasts, because replacing it after a timeout could produce two groups that each consider
+ * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
  */
 import type { MemberId } from '../../../base/domain/ids.ts'
 import { isJoint, type Configuration } from '../../../raft/configuration.ts'
@@ -11,13 +11,15 @@ import type { BrokerState, MetadataState } from '../metadata/state.ts'
 export interface VotersWanted {
   readonly state: MetadataState
   readonly configuration: Configuration
-  /** How many there are to be, where there are so many brokers. */
+  /** The desired number of voters, if there are enough brokers. */
   readonly count: number
-  /** It has been heard of within its session. */
+  /** Whether the broker's session has not expired and its link is up. */
   readonly isAlive: (broker: BrokerState) => boolean
 }
 
-/** Returns the group as it is to be; undefined while a change is under way: one after the other. */
+/**
+ * Returns the target configuration, or undefined while a change is in progress, because changes happen one at a time.
+ */
 export function metadataGroup ({ state, configuration, count, isAlive }: VotersWanted): Target | undefined {
   if (isJoint(configuration)) return undefined
   const voters: MemberId[] = []
@@ -39,7 +41,7 @@ export function metadataGroup ({ state, configuration, count, isAlive }: VotersW
   return { voters, learners: learners.toSorted((a, b) => a - b) }
 }
 
-/** Brokers that could become voters. */
+/** Returns the brokers that could become voters. */
 function sparesOf (
   state: MetadataState,
   { voters }: Configuration,
@@ -50,13 +52,16 @@ function sparesOf (
     .toSorted((a, b) => a.nodeId - b.nodeId)
 }
 
-/** Who votes in the place of a voter: itself, unless it has gone for good; undefined when its place is given up. */
+/**
+ * Returns the member that takes a voter's seat: the voter itself, unless it is leaving for good. Returns undefined if
+ * the seat is dropped.
+ */
 function successorOf (voter: MemberId, state: MetadataState, spares: readonly BrokerState[]): MemberId | undefined {
   const broker = state.brokers.get(state.nodeOf(voter)!)
   const retired = state.isRetired(voter)
   if (broker === undefined) return retired ? spares[0]?.member : voter
   if (broker.draining) return spares[0]?.member ?? voter
-  // The same node with another folder: as soon as it is there, and not before.
+  // If the node has a new data folder, the new member takes the seat only once it is live.
   return retired && spares.some(({ member }) => member === broker.member) ? broker.member : voter
 }
 

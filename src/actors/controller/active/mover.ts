@@ -1,6 +1,7 @@
 /**
- * Which partitions must move because a replica's place is given up: its broker is drained, or its data folder was lost and the node
- * has come back with another one. A few at a time: who comes gets the whole log over the network.
+ * Finds the partitions that must move because a replica is leaving: its broker is being drained, or its data folder was
+ * lost and the node has returned with a new one. Only a few partitions move at a time, because each new replica copies
+ * the whole log over the network.
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
 import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
@@ -11,18 +12,20 @@ import { moveTo, replaced } from './reassignment.ts'
 
 export interface MoverContext {
   readonly state: MetadataState
-  /** Brokers that may be given partitions. */
+  /** The brokers that may be assigned partitions. */
   readonly candidates: readonly Candidate[]
 }
 
-/** Returns at most `count` records; none when nothing must move, or nobody can take it. */
+/**
+ * Returns at most `count` reassignment records. Returns none if nothing must move, or no broker can take the replicas.
+ */
 export function neededMoves ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
   const leaving = new Set([...state.loadedMembers()].filter(member => mustLeave(member, state)))
   const records: PartitionReassigned[] = []
   if (leaving.size === 0 || count <= 0) return records
   const loads = candidates.map(candidate => ({ ...candidate }))
   for (const topic of state.topics.values()) {
-    // It belongs to the broker that has to fill it first.
+    // A closed topic stays on its broker until that broker has written the in-memory groups into it.
     if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
@@ -36,7 +39,9 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
   return records
 }
 
-/** Replicas that a broker still has to give up or to be rid of, by whichever of its folders. */
+/**
+ * Returns the number of replicas that a broker still holds in any of its data folders, including those being removed.
+ */
 export function replicasLeft (nodeId: NodeId, state: MetadataState): number {
   const members = foldersOf(nodeId, state)
   let count = members.reduce((sum, member) => sum + state.loadOf(member).replicas, 0)
@@ -44,7 +49,10 @@ export function replicasLeft (nodeId: NodeId, state: MetadataState): number {
   return count
 }
 
-/** The smallest number of brokers that could take over what a broker holds; 0 when it holds nothing. For an internal topic one is enough. */
+/**
+ * Returns the smallest number of brokers that could take over a broker's replicas, or 0 if it has none. One broker is
+ * enough for an internal topic.
+ */
 export function brokersNeeded (nodeId: NodeId, state: MetadataState): number {
   const members = foldersOf(nodeId, state)
   let most = 0
@@ -71,8 +79,10 @@ function isDraining (member: MemberId, state: MetadataState): boolean {
 }
 
 /**
- * The same replicas with others in the place of those that leave, in the same order; one that nobody can replace stays.
- * @param shrinks  one on a drained broker goes all the same, as long as there are others: how many there are was not a user's wish
+ * Returns the replica list in the same order, with a substitute for each leaving replica. A replica without a
+ * substitute stays.
+ * @param shrinks  whether a replica on a drained broker is dropped even without a substitute, provided that others
+ *   remain. This suits internal topics, whose replication factor no user chose.
  */
 function withoutLeaving (
   before: Members,
@@ -104,7 +114,7 @@ function substituteFor (
   loads: readonly Candidate[]
 ): MemberId | undefined {
   const successor = state.memberOf(state.nodeOf(member)!)
-  // The same broker with another folder: its partitions come back to it, and to nobody else while it may yet come.
+  // The broker has a new data folder. Its replicas go to that folder, and wait for it if it is not live yet.
   if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
     return present.includes(successor) || !loads.some(candidate => candidate.member === successor)
       ? undefined
@@ -114,7 +124,7 @@ function substituteFor (
   const racks = stay.filter(other => !leaving.has(other)).map(other =>
     state.brokers.get(state.nodeOf(other)!)?.rack ?? null
   )
-  // A node holds a partition once, by whichever of its folders.
+  // A node holds at most one replica of a partition, over all its data folders.
   const nodes = new Set(stay.map(other => state.nodeOf(other)))
   return chooseReplacement(loads.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)
 }

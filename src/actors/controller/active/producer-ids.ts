@@ -1,6 +1,7 @@
 /**
- * Producer ids, given out from blocks that are made durable before the first of them: most need no disk. An active controller begins
- * behind everything that any before it may have given out; the rest of their last blocks is never used.
+ * Allocates producer ids from blocks. A block is made durable before its first id is used, so most allocations need no
+ * disk write. A new active controller starts after the last block that any predecessor reserved, and the rest of that
+ * block is never used.
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -8,10 +9,10 @@ import type { Respond } from '../replies.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 const blockSize = 1000
-/** Askers that may wait for a block. */
+/** The maximum number of requests that wait for a block. */
 export const waitersMax = 10_000
 
-/** Makes ids below `end` durable; `done` is told whether that worked. */
+/** Durably reserves the ids below `end`, and tells `done` whether that succeeded. */
 export type ReserveIds = (end: number, done: (reserved: boolean, out: Outbox) => void, out: Outbox) => void
 
 export class ProducerIds {
@@ -32,12 +33,13 @@ export class ProducerIds {
       return
     }
     this.#waiting.push(respond)
-    // With others waiting a block is on its way already.
+    // If other requests are waiting, a reservation is already in flight.
     if (this.#waiting.length === 1) this.#give(out)
   }
 
   #give (out: Outbox): void {
-    // Partitions tell by its id whether a producer can have written to a deleted topic, so a deletion ends the block.
+    // Partitions infer from a producer's id whether it may have written to a deleted topic, so a deletion ends the
+    // block.
     if (this.#next < this.#state.producerIdEndAtDeletion) this.#next = this.#end
     const count = Math.min(this.#waiting.length, this.#end - this.#next)
     for (const respond of this.#waiting.splice(0, count)) {

@@ -1,13 +1,15 @@
 /**
- * How the replicas of a partition change. The metadata log holds the intent; the partition's leader goes there by itself (learners,
- * joint consensus), and once it says that it has arrived, a second record lets go of those that leave.
+ * Builds the records of a partition reassignment. The metadata log holds the target. The partition's leader changes its
+ * Raft group to that target by itself (learners, joint consensus). Once the leader reports completion, a second record
+ * drops the old replicas.
  *
  * ```
- *   1 2 3                                    nothing moves
- *   4 2 3 1    adding 4    removing 1        what is meant is 4 2 3; until it is reached, 1 keeps its files and its vote
- *   4 2 3                                    the leader has said: voters 4 2 3, committed. Now 1 is stopped and its files go
+ *   1 2 3                                no reassignment
+ *   4 2 3 1    adding 4    removing 1    the target is 4 2 3; until it is reached, 1 keeps its files and its vote
+ *   4 2 3                                voters 4 2 3 are reported as committed; 1 stops and its files are deleted
  * ```
- * Taking a move back is a move to where it began: a replica that came may be a voter by now, and must not vanish.
+ * Cancelling a reassignment is another reassignment, back to the original replicas: an added replica may already be a
+ * voter, and must not simply vanish.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { sameMembers, type Members, type PartitionReassigned } from '../metadata/record.ts'
@@ -18,7 +20,7 @@ export interface Place {
   readonly partition: PartitionIndex
 }
 
-/** The record that makes `target` what is meant; undefined when it is already. */
+/** Returns the record that sets the partition's target to `target`, or undefined if that is its target already. */
 export function moveTo (
   { id, partition }: Place,
   assignment: Assignment,
@@ -30,7 +32,7 @@ export function moveTo (
   const before = origin ?? replicas
   const removing = replicas.filter(member => !target.includes(member))
   const adding = target.filter(member => !before.includes(member))
-  // The same replicas in another order: nobody comes or goes, so there is nothing to wait for.
+  // If only the order of the replicas changes, there is nothing to wait for.
   const settled = origin === null && adding.length === 0 && removing.length === 0
   return {
     kind: 'partition-reassigned',
@@ -43,7 +45,7 @@ export function moveTo (
   }
 }
 
-/** The record that takes a move back; undefined when there is none. */
+/** Returns the record that cancels a reassignment, or undefined if none is in progress. */
 export function moveBack (place: Place, assignment: Assignment): PartitionReassigned | undefined {
   const { origin, replicas } = assignment
   if (origin === null) return undefined
@@ -51,12 +53,12 @@ export function moveBack (place: Place, assignment: Assignment): PartitionReassi
   return { kind: 'partition-reassigned', ...place, replicas: [...origin, ...removing], adding: [], removing, origin }
 }
 
-/** The record that ends a move, once the group has as voters just those that are meant. */
+/** Returns the record that completes a reassignment, once the voters of the Raft group equal the target. */
 export function arrive ({ id, partition }: Place, assignment: Assignment): PartitionReassigned {
   return { kind: 'partition-reassigned', id, partition, replicas: targetOf(assignment), adding: [], removing: [] }
 }
 
-/** What a leader says of its group, as far as a move depends on it. */
+/** The part of a leader's report that shows the progress of a reassignment. */
 export interface Arrival {
   readonly generation: number
   readonly voters: Members
@@ -64,15 +66,15 @@ export interface Arrival {
 }
 
 /**
- * Whether the leader has done what is meant. It must have known the present intent when it said so: a word from before may tell of
- * voters that the group had then and has left since, on the way to something that was taken back.
+ * Whether the leader has reached the target. The report must be for the current generation of the assignment. An older
+ * report may list voters that the group has since changed, for a reassignment that was then cancelled.
  */
 export function hasArrived (assignment: Assignment, { generation, voters, joint }: Arrival): boolean {
   return assignment.origin !== null && generation === assignment.generation && !joint &&
     sameMembers(voters, targetOf(assignment))
 }
 
-/** `members` with one in the place of another. */
+/** Returns `members` with `from` replaced by `to`. */
 export function replaced (members: Members, from: MemberId, to: MemberId): Members {
   return members.map(member => member === from ? to : member)
 }

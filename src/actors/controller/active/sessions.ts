@@ -1,16 +1,16 @@
 /**
- * Which brokers the active controller has heard of lately. Nothing of this is durable: a new active controller gives everybody a whole
- * session first, as it cannot know who was there a moment ago.
+ * Tracks which brokers the active controller has heard from recently. Sessions are not durable: a new active controller
+ * cannot know which brokers were alive, so it gives each of them a full session.
  */
 import type { NodeId } from '../../../base/domain/ids.ts'
 
 interface Session {
   seenAt: number
-  /** The links have lost it. */
+  /** Whether the link to the broker is down. */
   down: boolean
-  /** It said that it is about to stop. */
+  /** Whether the broker has announced that it is shutting down. */
   leaving: boolean
-  /** It knows what the metadata log says, and takes requests. */
+  /** Whether the broker has caught up with the metadata log and accepts requests. */
   ready: boolean
   bytes: number
 }
@@ -29,7 +29,7 @@ export class Sessions {
     this.#sessionMs = sessionMs
   }
 
-  /** Begins the session of a broker that was not heard of yet. */
+  /** Starts a session for a broker, unless it already has one. */
   begin (nodeId: NodeId, now: number): void {
     if (!this.#sessions.has(nodeId)) {
       this.#sessions.set(nodeId, { seenAt: now, down: false, leaving: false, ready: false, bytes: 0 })
@@ -40,7 +40,10 @@ export class Sessions {
     this.#sessions.set(nodeId, { seenAt: now, down: false, leaving, ready, bytes })
   }
 
-  /** What the links say. Only a broker's own word prolongs its session: a process may be there and its controller not. */
+  /**
+   * Records the state of the link to a broker. Only a beat extends the session, because a process may be alive while
+   * its controller is not.
+   */
   link (nodeId: NodeId, up: boolean): void {
     const session = this.#sessions.get(nodeId)
     if (session !== undefined) session.down = !up
@@ -50,13 +53,13 @@ export class Sessions {
     this.#sessions.delete(nodeId)
   }
 
-  /** Its session is over: nothing has been heard of it for too long. */
+  /** Whether the broker has been silent for longer than a session, or has no session. */
   isExpired (nodeId: NodeId, now: number): boolean {
     const session = this.#sessions.get(nodeId)
     return session === undefined || now - session.seenAt > this.#sessionMs
   }
 
-  /** Heard of lately, and not lost by the links since. */
+  /** Whether the broker's session has not expired and its link is not down. */
   isAlive (nodeId: NodeId, now: number): boolean {
     return !this.isExpired(nodeId, now) && !this.#sessions.get(nodeId)!.down
   }
@@ -73,7 +76,7 @@ export class Sessions {
     return this.#sessions.get(nodeId)?.bytes ?? 0
   }
 
-  /** Milliseconds since it was last heard of; -1: never. */
+  /** Returns the milliseconds since the broker was last heard from, or -1 if it has no session. */
   silentMs (nodeId: NodeId, now: number): number {
     const session = this.#sessions.get(nodeId)
     return session === undefined ? -1 : now - session.seenAt

@@ -1,4 +1,6 @@
-/** Gives partitions to slots of message groups that have none: each to the partition with the fewest slots. */
+/**
+ * Assigns the slots of message groups to partitions. Each unassigned slot goes to the partition with the fewest slots.
+ */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
 import {
@@ -56,7 +58,10 @@ export function decideSlots (
   }
 }
 
-/** Of several the first from a place on that depends on the slot: otherwise the first groups of all topics would meet on the first partition's broker. */
+/**
+ * Returns the partition with the fewest slots. Ties are broken from a position that depends on the slot. Otherwise the
+ * first message groups of all topics would land on the broker of the first partition.
+ */
 function fewest (counts: readonly number[], slot: number): number {
   const least = Math.min(...counts)
   for (let i = 0;; i++) {

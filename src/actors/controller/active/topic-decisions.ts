@@ -1,4 +1,7 @@
-/** What becomes of requests about topics: records for what is allowed, a clear word for what is not. Nothing changes here. */
+/**
+ * Decides requests about topics. These functions return records for valid changes and errors for the rest, and change
+ * no state.
+ */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
@@ -48,7 +51,7 @@ export function decideCreateTopics (
     if ('errorCode' in decided) return rejectedTopic(topic, decided.errorCode, decided.errorMessage)
     records.push(decided)
     const { name, id, partitions, replicas, config } = decided
-    // Two replicas are two copies, but neither is a majority: without one of them nothing more is acknowledged.
+    // With two replicas the majority is both, so no write is acknowledged while either one is down.
     const warning = replicas === 2
       ? 'two replicas survive the loss of a disk, and take no writes while one of them is gone: three do both'
       : null
@@ -141,7 +144,10 @@ function createPartitions (
   return { kind: 'partitions-added', id: topic.id, assignments }
 }
 
-/** As in Kafka, a topic that the request names twice (by name, id or both) is not deleted, and gets one error as its answer. */
+/**
+ * As in Kafka, a topic that the request lists twice (by name, id or both) is not deleted, and gets a single error
+ * result.
+ */
 export function decideDeleteTopics (
   { topics }: Pick<DeleteTopics, 'topics'>,
   state: MetadataState
@@ -206,7 +212,7 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
   return { records, results }
 }
 
-/** Replicas as a user wants them: any broker that is known will do, also one that is not there now. */
+/** Validates a manual assignment. Any registered broker is accepted, even one that is currently down. */
 function manualAssignments (assignments: ReadonlyArray<readonly NodeId[]>, state: MetadataState): Members[] | Problem {
   const replicas = assignments[0]!.length
   const members: Members[] = []
@@ -221,7 +227,7 @@ function manualAssignments (assignments: ReadonlyArray<readonly NodeId[]>, state
   return members
 }
 
-/** The members by which some nodes take part now, in order. */
+/** Returns the current member of each node, in the same order. */
 export function membersOfNodes (nodes: readonly NodeId[], state: MetadataState): Members | Problem {
   if (nodes.length === 0) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'a partition has at least one replica')
   if (new Set(nodes).size !== nodes.length) {

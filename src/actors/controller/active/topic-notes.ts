@@ -1,4 +1,4 @@
-/** Log lines about topics that somebody created, changed or deleted. */
+/** Builds the log lines for topics that were created, changed or deleted. */
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
@@ -7,7 +7,7 @@ export interface Note {
   readonly text: string
 }
 
-/** @param state  before the records are applied: it has the names of deleted topics */
+/** @param state  the state before the records are applied, which still has the names of deleted topics */
 export function topicNotes (records: readonly MetadataRecord[], state: MetadataState): Note[] {
   const nameOf = (id: Parameters<typeof state.topics.get>[0]): string | undefined => state.topics.get(id)?.name
   return records.flatMap((record): Note[] => {

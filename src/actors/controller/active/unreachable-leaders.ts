@@ -1,29 +1,38 @@
 /**
- * Leaders on brokers that the active controller has lost, while their groups have not: a link is cut between these two alone, and nobody
- * else misses the leader. Clients cannot be sent to a broker that counts as gone, so somebody else is to lead. The leader itself cannot be
- * asked; a replica in sync is told to stand for election as if it had been. Not at once: a controller that was paused finds everybody
- * silent when it wakes, and hears of them, or of its successor, a moment later.
+ * Replaces partition leaders that the active controller cannot reach but their followers can. If only the link between
+ * those two brokers is cut, no follower starts an election. Clients cannot be sent to a fenced broker, so another
+ * replica must lead. The leader cannot be asked to hand over, so an in-sync replica is told to start an election as if
+ * it had been handed the leadership.
+ *
+ * This happens after a grace period. A controller that was paused sees all brokers as silent when it wakes, and hears
+ * from them, or from its successor, a moment later.
  */
 import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/domain/ids.ts'
 import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
-/** So long a broker must have been fenced, by the word of the committed log, and again between two attempts: an election takes less. */
+/**
+ * How long a broker must have been fenced in the committed log, and the interval between attempts. An election takes
+ * less time.
+ */
 const graceMs = 2000
 
 export interface TakeOver {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
-  /** That of the leader which is to be deposed. */
+  /** The term of the leader to depose. */
   readonly term: Term
   readonly to: MemberId
 }
 
 export class UnreachableLeaders {
-  /** Since when each broker counts as gone, or its leaders were last looked at. */
+  /** For each fenced broker, the time when its fencing was first seen or its partitions were last checked. */
   #since = new Map<MemberId, number>()
 
-  /** @param committed  what is decided and not committed may be the word of a controller that is none any more */
+  /**
+   * @param committed  the committed state. An uncommitted fencing does not count, as this controller may have been
+   *   deposed.
+   */
   check (context: LeaderContext, committed: MetadataState, now: number): TakeOver[] {
     const { state, leaders } = context
     const since = new Map<MemberId, number>()

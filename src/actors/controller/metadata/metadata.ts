@@ -1,5 +1,6 @@
 /**
- * The metadata as they are committed, on every broker alike, and with them what this broker alone knows: which partitions it may have files of.
+ * The state machine of the metadata log. It holds the committed metadata, which is the same on every broker, and one
+ * piece of local state: the partitions that may have files on this broker.
  */
 import type { Founder } from '../../../base/address.ts'
 import type { TopicId } from '../../../base/domain/ids.ts'
@@ -8,19 +9,25 @@ import type { MetadataRecord } from './record.ts'
 import { packState, unpackState, type Held, type PackedState } from './snapshot.ts'
 import { MetadataState, type Change, type TopicState } from './state.ts'
 
-/** Whoever acts on what changes, as it does. */
+/** Is notified of each change as it is applied. */
 export interface MetadataObserver {
   applied(record: MetadataRecord, change: Change): void
-  /** Another broker's snapshot stands for what the log here never had. @param before  the topics as they were */
+  /**
+   * Called when another broker's snapshot has replaced log entries that this broker never received.
+   * @param before  the topics before the snapshot
+   */
   replaced(before: ReadonlyMap<TopicId, TopicState>): void
 }
 
 export class Metadata implements StateMachine<MetadataRecord> {
   readonly form = 'metadata-1'
   readonly state: MetadataState
-  /** None while the log is opened: what it says then is no news. */
+  /** Undefined while the log is being opened, because the records replayed then are not new. */
   observer: MetadataObserver | undefined
-  /** Partitions whose files may be on this broker. Until its owner knows better: what the snapshot said. */
+  /**
+   * Returns the partitions that may have files on this broker. It returns the snapshot's list until the controller
+   * replaces this function.
+   */
   held: () => Held = () => this.#held
   #held: Held = []
 
@@ -38,7 +45,7 @@ export class Metadata implements StateMachine<MetadataRecord> {
     return packState(this.state.tables(), this.held())
   }
 
-  /** Another broker's says nothing of the files here. */
+  /** Adapts another broker's snapshot, whose list of held partitions does not describe the files here. */
   adopt ([topics, rest]: PackedState): PackedState {
     return [topics, rest, this.held()]
   }

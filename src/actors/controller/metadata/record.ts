@@ -1,11 +1,14 @@
-/** The records of the metadata log. A record, once written, keeps its meaning for ever: new needs get new kinds or new optional fields. */
+/**
+ * The records of the metadata log. The meaning of a record never changes: new features add new kinds or optional
+ * fields.
+ */
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { BrokerRegistration } from '../messages.ts'
 
-/** Who holds a partition, the preferred leader first. */
+/** The replicas of a partition, preferred leader first. */
 export type Members = readonly MemberId[]
 
-/** In any order. */
+/** Whether both lists have the same members, in any order. */
 export function sameMembers (a: Members, b: Members): boolean {
   return a.length === b.length && a.every(member => b.includes(member))
 }
@@ -17,7 +20,10 @@ export interface TopicCreated {
   readonly partitions: number
   readonly replicas: number
   readonly config: Readonly<Record<string, string>>
-  /** Of each partition. Left out by brokers that knew no others: member 1 holds them all. */
+  /**
+   * The replicas of each partition. Versions without clustering omitted this field, and member 1 then holds all
+   * partitions.
+   */
   readonly assignments?: readonly Members[]
 }
 
@@ -26,7 +32,7 @@ export interface TopicDeleted {
   readonly id: TopicId
 }
 
-/** Its name is that of another topic from now on. Since feature level 2. */
+/** Renames a topic, so that an internal topic can take its name. Since feature level 2. */
 export interface TopicRenamed {
   readonly kind: 'topic-renamed'
   readonly id: TopicId
@@ -36,32 +42,32 @@ export interface TopicRenamed {
 export interface PartitionsAdded {
   readonly kind: 'partitions-added'
   readonly id: TopicId
-  /** Of the new partitions, behind those that the topic has. */
+  /** The replicas of the new partitions, which follow the existing ones. */
   readonly assignments: readonly Members[]
 }
 
 export interface TopicConfigChanged {
   readonly kind: 'topic-config-changed'
   readonly id: TopicId
-  /** All settings that the topic has of its own. */
+  /** All settings that the topic overrides. */
   readonly config: Readonly<Record<string, string>>
 }
 
-/** A partition begins to move, goes elsewhere, or has arrived: the whole of what is meant now. */
+/** A reassignment starts, changes its target or completes. The record holds the partition's whole new assignment. */
 export interface PartitionReassigned {
   readonly kind: 'partition-reassigned'
   readonly id: TopicId
   readonly partition: PartitionIndex
-  /** As they are to be, and behind them those that leave. */
+  /** The target replicas, followed by those being removed. */
   readonly replicas: Members
   readonly adding: Members
-  /** Those that leave, once the others have everything. */
+  /** The replicas that are removed once the others have caught up. */
   readonly removing: Members
-  /** As they were before the move, for who takes it back. Left out when nothing moves. */
+  /** The replicas before the reassignment, which a cancellation restores. Omitted if no reassignment is in progress. */
   readonly origin?: Members
 }
 
-/** A broker's first registration, or one that says something new. */
+/** A broker's first registration, or a change to it. */
 export interface BrokerRegistered extends BrokerRegistration {
   readonly kind: 'broker-registered'
   readonly nodeId: NodeId
@@ -85,28 +91,28 @@ export interface BrokerDraining {
   readonly draining: boolean
 }
 
-/** Its ids are never given to another one. */
+/** Unregisters a broker. Its ids are never given to another broker. */
 export interface BrokerUnregistered {
   readonly kind: 'broker-struck-off'
   readonly nodeId: NodeId
 }
 
-/** Slots of message groups belong to partitions from now on, for as long as the topic is there. Since feature level 6. */
+/** Assigns message group slots to partitions, for as long as the topic exists. Since feature level 6. */
 export interface SlotsTaken {
   readonly kind: 'slots-taken'
   readonly id: TopicId
   readonly slots: readonly number[]
-  /** One for each of them. */
+  /** The partition of each slot. */
   readonly partitions: readonly number[]
 }
 
-/** All brokers can work at this level, and from now on do. */
+/** Raises the cluster to a feature level that all brokers support. */
 export interface FeatureFinalized {
   readonly kind: 'feature-finalized'
   readonly level: number
 }
 
-/** Every producer id below `end` may have been given out. */
+/** Every producer id below `end` may have been allocated. */
 export interface ProducerIdsReserved {
   readonly kind: 'producer-ids-reserved'
   readonly end: number

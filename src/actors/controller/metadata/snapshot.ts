@@ -1,10 +1,10 @@
-/** The metadata as a snapshot of them holds them. */
+/** The snapshot format of the metadata. */
 import type { TopicId } from '../../../base/domain/ids.ts'
 import type { SlotTable } from '../../../base/domain/message-slots.ts'
 import type { Members } from './record.ts'
 import type { Assignment, MetadataTables, TopicState } from './state.ts'
 
-/** Partitions of a broker, by topic. */
+/** The partitions of a broker, by topic. */
 export type Held = ReadonlyArray<readonly [TopicId, readonly number[]]>
 
 type PackedAssignment = readonly [
@@ -24,7 +24,10 @@ type PackedTopic = readonly [
   partitions: readonly PackedAssignment[],
   slots?: SlotTable
 ]
-/** `held`: partitions whose files may be on the broker that keeps the snapshot. If they are not its own any more, nothing else tells so. */
+/**
+ * `held` lists the partitions that may have files on the broker that stores the snapshot. For a partition that is no
+ * longer assigned to the broker, this is the only record of those files.
+ */
 export type PackedState = readonly [topics: readonly PackedTopic[], rest: Omit<MetadataTables, 'topics'>, held: Held]
 
 export function packState ({ topics, ...rest }: MetadataTables, held: Held): PackedState {
@@ -41,14 +44,14 @@ export function unpackState (
   return { tables, held }
 }
 
-/** Without slots as it was before there were any: brokers below their feature level read it. */
+/** A topic without slots keeps the older format, so that brokers below the feature level of slots can read it. */
 function packTopic ({ id, name, config, configured, partitions, slots }: TopicState): PackedTopic {
   const packed = [id, name, config, configured, partitions.map(pack)] as const
   return slots === undefined ? packed : [...packed, slots]
 }
 
 function unpackTopic ([id, name, config, configured, partitions, slots]: PackedTopic): TopicState {
-  // A copy: the snapshot's bytes need not stay for it.
+  // Copy the slots, so that they do not keep the snapshot's buffer alive.
   return { id, name, config, configured, partitions: partitions.map(unpack), slots: slots?.slice() }
 }
 

@@ -1,6 +1,7 @@
 /**
- * What the metadata log says: brokers, topics, who holds which partition. A state machine without effects: the same records give
- * the same state on every broker. The active controller has a second one, which is ahead by what it has decided and not committed.
+ * The state of the metadata log: brokers, topics and partition assignments. It is deterministic and has no side
+ * effects, so the same records give the same state on every broker. The active controller has a second instance, which
+ * also includes its uncommitted decisions.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
@@ -17,17 +18,17 @@ import type {
   TopicCreated
 } from './record.ts'
 
-/** Never modified, only replaced: two states share them. */
+/** The replicas of one partition. An assignment is replaced and never modified, because two states share it. */
 export interface Assignment {
-  /** As the partition was made: who voted in its group at first. */
+  /** The replicas at the partition's creation, which were the first voters of its Raft group. */
   readonly initial: Members
-  /** Those of `initial` that have left since. If they come back, they begin with an empty log. */
+  /** The members of `initial` that have left since. If they return, they start with an empty log. */
   readonly departed: Members
-  /** As they are to be, the preferred leader first, and behind them those that leave. */
+  /** The target replicas, preferred leader first, followed by those being removed. */
   readonly replicas: Members
   readonly adding: Members
   readonly removing: Members
-  /** Before the move that is under way; null when nothing moves. */
+  /** The replicas before the current reassignment, or null if none is in progress. */
   readonly origin: Members | null
   /** Counts the changes of this partition's replicas. */
   readonly generation: number
@@ -37,17 +38,17 @@ export interface TopicState {
   readonly id: TopicId
   name: string
   config: Readonly<Record<string, string>>
-  /** The settings are not those that the topic was made with. */
+  /** Whether the settings have been changed since the topic was created. */
   configured: boolean
   readonly partitions: Assignment[]
-  /** Undefined: no message group has had a message. */
+  /** The partition of each message group slot. Undefined until a message group has had a message. */
   slots?: SlotTable | undefined
 }
 
 export interface BrokerState extends BrokerRegistration {
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** Counts its registrations that said something new. */
+  /** Counts the broker's registration records. */
   readonly epoch: number
   readonly fenced: boolean
   readonly draining: boolean
@@ -57,11 +58,11 @@ export interface BrokerState extends BrokerRegistration {
 export interface MemberState {
   readonly nodeId: NodeId
   readonly directoryId: string
-  /** False: a founder, of which the log has said nothing yet. */
+  /** False for a founder that has no registration in the log yet. */
   readonly registered: boolean
 }
 
-/** Everything of the state that cannot be derived from the rest of it. */
+/** The parts of the state from which all the rest can be derived. */
 export interface MetadataTables {
   readonly topics: readonly TopicState[]
   readonly brokers: readonly BrokerState[]
@@ -71,17 +72,17 @@ export interface MetadataTables {
   readonly featureLevel: number
 }
 
-/** Of one member, by what is meant: replicas that leave do not count, those that come do. */
+/** The load of one member by target assignment: replicas being added count, and those being removed do not. */
 export interface Load {
   readonly replicas: number
-  /** Partitions that it is the preferred leader of. */
+  /** The number of partitions whose preferred leader is this member. */
   readonly leaders: number
 }
 
-/** What a record has changed. */
+/** The changes that applying a record has made. */
 export interface Change {
   readonly topic?: TopicState
-  /** Of the topic; left out: all. */
+  /** The changed partitions of `topic`. Omitted if all have changed. */
   readonly partitions?: readonly number[]
   readonly deleted?: TopicState
   readonly config?: true
@@ -90,17 +91,20 @@ export interface Change {
 
 const none: Members = []
 const noLoad: Load = { replicas: 0, leaders: 0 }
-/** The replicas of a topic that was made when there was but one broker. */
+/** The replicas of a topic that was created by a version without clustering. */
 const alone: Members = [1 as MemberId]
 
 export class MetadataState {
   readonly topics = new Map<TopicId, TopicState>()
   readonly brokers = new Map<NodeId, BrokerState>()
-  /** Also those that are gone: their ids are given to nobody else. */
+  /** All members, including retired ones, so that their ids are never reused. */
   readonly members = new Map<MemberId, MemberState>()
   partitionCount = 0
   producerIdEnd = 0
-  /** At least what that was when a topic was last deleted. Snapshots do not store it, so it is their own value. */
+  /**
+   * An upper bound for `producerIdEnd` at the last topic deletion. Snapshots do not store it, so loading one sets it to
+   * the snapshot's `producerIdEnd`.
+   */
   producerIdEndAtDeletion = 0
   featureLevel = firstFeatureLevel
   readonly #idByName = new Map<string, TopicId>()
@@ -108,7 +112,7 @@ export class MetadataState {
   readonly #loads = new Map<MemberId, Load>()
   readonly #moving = new Map<TopicId, Set<number>>()
 
-  /** @param founders  the first voters of the metadata group, which have their ids before any log does */
+  /** @param founders  the first voters of the metadata group, whose ids are fixed before the log exists */
   constructor (founders: readonly Founder[]) {
     for (const { member, nodeId, nodeName, directoryId } of founders) {
       this.members.set(member, { nodeId, directoryId, registered: false })
@@ -116,7 +120,7 @@ export class MetadataState {
     }
   }
 
-  /** For a snapshot. Borrowed: what is in them changes with the state. */
+  /** Returns the tables for a snapshot. Their contents are borrowed, and change with the state. */
   tables (): MetadataTables {
     const { topics, brokers, members, producerIdEnd, featureLevel } = this
     return {
@@ -129,7 +133,7 @@ export class MetadataState {
     }
   }
 
-  /** Takes the state of a snapshot in place of its own. */
+  /** Replaces this state with that of a snapshot. */
   load ({ topics, brokers, members, names, producerIdEnd, featureLevel }: MetadataTables): void {
     for (const map of [
       this.topics,
@@ -178,7 +182,7 @@ export class MetadataState {
     return id === undefined ? undefined : this.topics.get(id)
   }
 
-  /** Also of a broker that was struck off: a name keeps its number. */
+  /** Returns the node id for a broker name. A name keeps its id even after the broker is unregistered. */
   nodeByName (name: string): NodeId | undefined {
     return this.#nodeByName.get(name)
   }
@@ -187,12 +191,12 @@ export class MetadataState {
     return this.members.get(member)?.nodeId
   }
 
-  /** The member by which a node takes part now; undefined for one that has not registered. */
+  /** Returns a node's current member, or undefined if the node is not registered. */
   memberOf (nodeId: NodeId): MemberId | undefined {
     return this.brokers.get(nodeId)?.member
   }
 
-  /** Its node has another folder by now, or is no part of the cluster any more. */
+  /** Whether the member's node has a newer data folder, or has been unregistered. */
   isRetired (member: MemberId): boolean {
     const known = this.members.get(member)
     if (known === undefined) return false
@@ -204,12 +208,12 @@ export class MetadataState {
     return this.#loads.get(member) ?? noLoad
   }
 
-  /** Members with replicas that are meant to stay. */
+  /** Returns the members that are in the target assignment of some partition. */
   loadedMembers (): IterableIterator<MemberId> {
     return this.#loads.keys()
   }
 
-  /** Partitions whose replicas are changing. */
+  /** Yields the partitions that are being reassigned. */
   *moving (): Generator<
     { readonly topic: TopicState, readonly partition: PartitionIndex, readonly assignment: Assignment }
   > {
@@ -237,7 +241,7 @@ export class MetadataState {
     return last + 1 as NodeId
   }
 
-  /** @throws AssertionError on a record that nobody can have decided, or that only a newer program knows */
+  /** @throws on a record that no controller can have decided, or that only a newer version knows */
   apply (record: MetadataRecord): Change {
     switch (record.kind) {
       case 'topic-created':
@@ -272,7 +276,7 @@ export class MetadataState {
         this.producerIdEnd = record.end
         return {}
       default:
-        // All brokers are asked what they understand before anything new is written: this program must not guess.
+        // New kinds are written only once all brokers support them, so fail instead of guessing.
         return assertKnown(record)
     }
   }
@@ -395,7 +399,7 @@ export class MetadataState {
       features,
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
-      // A broker with a new folder is drained no less than before.
+      // A draining broker keeps draining when it returns with a new data folder.
       draining: before?.draining ?? false
     })
     this.members.set(member, { nodeId, directoryId, registered: true })
@@ -421,7 +425,7 @@ export class MetadataState {
   }
 }
 
-/** Who is to hold the partition when nothing moves any more, the preferred leader first. */
+/** Returns the partition's target replicas, preferred leader first. These hold it once any reassignment is complete. */
 export function targetOf ({ replicas, removing }: Assignment): Members {
   return removing.length === 0 ? replicas : replicas.filter(member => !removing.includes(member))
 }
