@@ -165,7 +165,7 @@ function post (
       headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
     })
     const fail = (error: Error): void => {
-      if (late.aborted) reject(new Error(`no answer within ${timeoutMs} ms`))
+      if (late.aborted) reject(new Error(`no response within ${timeoutMs} ms`))
       else reject(error)
     }
     request.once('error', fail)
@@ -179,7 +179,7 @@ function post (
       let bytes = 0
       response.on('data', (part: Buffer) => {
         bytes += part.length
-        if (bytes > responseBytesMax) response.destroy(new Error('an endless answer'))
+        if (bytes > responseBytesMax) response.destroy(new Error('the response is too large'))
         else parts.push(part)
       })
       response.once('error', fail)
@@ -194,7 +194,7 @@ function readResponse ({ status, text }: HttpResponse): Json {
   try {
     response = object(JSON.parse(text))
   } catch {
-    throw new Error(`no etcd 3.4 or newer: HTTP ${status}`)
+    throw new Error(`not etcd 3.4 or newer: HTTP ${status}`)
   }
   if (status === 200 && response.error === undefined) return response
   // A streaming call has an object in `error`, whose code is `grpc_code` in etcd 3.4 and 3.5, and `code` in 3.6. Other

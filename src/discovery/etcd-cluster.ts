@@ -179,7 +179,7 @@ async function discover (
   try {
     const results = readDiscovered(await waiting.unlessStopped(calls.discover(address, timeoutMs)))
     if (results.clusterId === clusterId && results.member > 0) return { ...results, ...address }
-    return `${at}: ${results.clusterId === undefined ? 'no member yet' : `belongs to cluster ${results.clusterId}`}`
+    return `${at}: ${results.clusterId === undefined ? 'not a member yet' : `belongs to cluster ${results.clusterId}`}`
   } catch (error) {
     waiting.throwIfStopped()
     return `${at}: not reachable yet (${reasonOf(error, address)})`

@@ -101,7 +101,7 @@ export class EtcdRegistration {
       if (this.#reachable !== false) {
         logger.warn(
           { reason: (error as Error).message },
-          'etcd does not answer; the cluster keeps working, but no broker can join until etcd is back'
+          'etcd does not respond; the cluster keeps working, but no broker can join until etcd is back'
         )
       }
       this.#reachable = false

@@ -111,9 +111,9 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   }
   if (isAlone) {
     throw new DiscoveryError(
-      `raft_addr is set, but nothing says which cluster this broker belongs to: set discovery.endpoints to the raft_addr of each first broker (${
-        formatAddress(addresses.address)
-      } alone founds a cluster that others can join), or discovery.type to etcd`
+      'raft_addr is set, but nothing says which cluster this broker belongs to: ' +
+        'set discovery.endpoints to the raft_addr of each first broker ' +
+        `(${formatAddress(addresses.address)} alone founds a cluster that others can join), or discovery.type to etcd`
     )
   }
   const joined = config.discoveryType === 'etcd'
@@ -140,7 +140,8 @@ async function reserve (calls: PeerCalls, bind: HostPort, meanwhile: Discovered)
     }
     if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
       throw new DiscoveryError(
-        `raft_addr ${where} is no address of this machine: choose one that is, and tell others another one with advertised_raft_addr`
+        `raft_addr ${where} is not an address of this machine: choose a local one, ` +
+          'and set advertised_raft_addr to advertise another'
       )
     }
     throw new DiscoveryError(`raft_addr ${where} cannot be used: ${message}`)
@@ -202,7 +203,8 @@ async function asBefore (options: FindOptions, known: Joined): Promise<Membershi
   if (addresses === undefined) {
     if (known.founders.length > 0) {
       throw new DiscoveryError(
-        `data_dir belongs to member ${known.member} of cluster ${known.clusterId}, which others can join: raft_addr is needed, the address at which they reach this broker`
+        `data_dir belongs to member ${known.member} of cluster ${known.clusterId}, which others can join: ` +
+          'raft_addr is needed, the address at which they reach this broker'
       )
     }
     return {
@@ -214,7 +216,8 @@ async function asBefore (options: FindOptions, known: Joined): Promise<Membershi
   const founder = known.founders.find(founder => founder.directoryId === directoryId)
   if (founder !== undefined && founder.nodeName !== config.nodeId) {
     throw new DiscoveryError(
-      `data_dir belongs to node_id "${founder.nodeName}" of cluster ${known.clusterId}, and this broker's is "${config.nodeId}": give it its data_dir, or its name`
+      `data_dir belongs to node_id "${founder.nodeName}" of cluster ${known.clusterId}, ` +
+        `and this broker's is "${config.nodeId}": use the matching data_dir or node_id`
     )
   }
   if (known.founders.length > 0) {
@@ -240,7 +243,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
       const inTime = await waiting.unlessStopped(within(timeoutMs, founding))
       const record = inTime ? await founding : undefined
       if (record === undefined) {
-        options.logger.info({}, 'etcd does not answer; starting with the addresses saved in data_dir')
+        options.logger.info({}, 'etcd does not respond; starting with the addresses saved in data_dir')
       } else if (record.clusterId !== known.clusterId) {
         throw clusterMismatch(known.clusterId, record.clusterId, `etcd (cluster_name ${config.clusterName})`)
       }
@@ -249,7 +252,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
       if (error instanceof DiscoveryError) throw error
       options.logger.info(
         { reason: (error as Error).message },
-        'etcd does not answer; starting with the addresses saved in data_dir'
+        'etcd does not respond; starting with the addresses saved in data_dir'
       )
     } finally {
       cluster.close()

@@ -123,13 +123,13 @@ export class ListedBrokers {
     try {
       response = readDiscovered(response)
     } catch (error) {
-      return `its answer is ${(error as Error).message}`
+      return `its response is ${(error as Error).message}`
     }
     if (!isMember(response)) return response
     // Keep the address at which the member responded, because its advertised address may not be reachable from here.
     const found = { ...response, ...address }
     // This broker has responded "fresh" since it sent the probe, and others may rely on that, so discard the response.
-    if (this.#freshResponses !== freshBefore) return 'was asked anew'
+    if (this.#freshResponses !== freshBefore) return 'must be probed again'
     this.#found ??= found
     return found
   }
@@ -150,7 +150,7 @@ export class ListedBrokers {
         throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
       }
       this.#conflict = conflict
-      return `one word on the cluster: ${conflict}`
+      return `the brokers to agree on the cluster: ${conflict}`
     }
     this.#conflict = undefined
     const founder = founders.find(founder => founder.directoryId === directoryId)
@@ -178,7 +178,7 @@ export class ListedBrokers {
     if (first !== this.#endpoint) return `${first} to found the cluster: all ${brokers.length} brokers are there`
     const again = this.#checked(await this.#askAll())
     if (typeof again === 'string') return again
-    if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that were started anew'
+    if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that have restarted'
     if (this.#others.length === 0) await this.#expectMembers()
     const founded = foundedBy(brokers)
     this.#self.logger.info(
@@ -198,7 +198,9 @@ export class ListedBrokers {
     await this.#self.waiting.pause('members of an earlier cluster, should there be one', soughtMsMax)
     if (this.#soughtBy === undefined) return
     throw new DiscoveryError(
-      `members of cluster ${this.#soughtBy} look for this broker at ${this.#endpoint}, but its data_dir is empty: name one of them in discovery.endpoints, and it joins them again; to found another cluster, give it another raft_addr`
+      `members of cluster ${this.#soughtBy} look for this broker at ${this.#endpoint}, but its data_dir is empty: ` +
+        'name one of them in discovery.endpoints, and it joins them again; to found another cluster, ' +
+        'give it another raft_addr'
     )
   }
 
@@ -221,7 +223,8 @@ export class ListedBrokers {
       }
       if (one.directoryId === directoryId) {
         throw new DiscoveryError(
-          `discovery.endpoints names this broker as ${endpoint}, but its address for others is ${this.#endpoint}: write both alike, or set advertised_raft_addr to ${endpoint}`
+          `discovery.endpoints names this broker as ${endpoint}, but its address for others is ${this.#endpoint}: ` +
+            `write both alike, or set advertised_raft_addr to ${endpoint}`
         )
       }
       if (one.nodeName === nodeName) {
@@ -230,7 +233,7 @@ export class ListedBrokers {
         )
       }
       if (one.clusterId !== undefined) {
-        silent.set('on its way into a cluster', [...silent.get('on its way into a cluster') ?? [], endpoint])
+        silent.set('still joining a cluster', [...silent.get('still joining a cluster') ?? [], endpoint])
       } else if (isListed && one.endpoints.join() !== endpoints.join()) {
         throw new DiscoveryError(
           `the broker at ${endpoint} has another list of first brokers: discovery.endpoints is ${

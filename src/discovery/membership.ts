@@ -38,7 +38,8 @@ export class DiscoveryError extends Error {
  */
 export function clusterMismatch (ours: string, theirs: string, where: string): DiscoveryError {
   return new DiscoveryError(
-    `data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: give the broker the data_dir or the discovery.endpoints of one cluster`
+    `data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: ` +
+      'give the broker the data_dir or the discovery.endpoints of one cluster'
   )
 }
 
@@ -159,7 +160,8 @@ export function mixUp (brokers: readonly FoundingBroker[]): string | undefined {
         return `discovery.endpoints names one broker twice, as ${one.endpoint} and as ${other.endpoint}`
       }
       if (one.nodeName === other.nodeName) {
-        return `the brokers at ${one.endpoint} and ${other.endpoint} have the same node_id "${one.nodeName}": give each its own`
+        return `the brokers at ${one.endpoint} and ${other.endpoint} have the same node_id "${one.nodeName}": ` +
+          'give each its own'
       }
     }
   }

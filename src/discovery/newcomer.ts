@@ -66,7 +66,7 @@ export async function askToJoin (
     }
     if (response.kind === 'later' || response.kind === 'taken') reasons.push(`${at}: ${response.reason}`)
     else if (response.kind === 'refused') {
-      throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${response.reason}`)
+      throw new DiscoveryError(`cluster ${clusterId} rejected this broker: ${response.reason}`)
     } // A broker of another cluster has taken over this address since the probe, so probe again.
     else if (response.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${response.clusterId}`)
     else {

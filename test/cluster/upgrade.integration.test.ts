@@ -221,7 +221,7 @@ t.test('an old broker does not come back, and the others go on', async t => {
   await t.rejects(
     cluster.start(index),
     new RegExp(
-      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, for good: start a program of a newer version on this data_dir`
+      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, and is never lowered: start a newer version on this data_dir`
     )
   )
   const { exited } = node.process!

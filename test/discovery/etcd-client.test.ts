@@ -35,7 +35,7 @@ t.test('endpoints that are dead, silent or no etcd are passed over, and named wh
   await t.rejects(none.list('/k/'), {
     name: 'EtcdError',
     message:
-      `${dead}: connection refused; ${hung}: no answer within 300 ms; ${stranger}: no etcd 3.4 or newer: HTTP 418; ${upgrading}: no etcd 3.4 or newer: HTTP 101`
+      `${dead}: connection refused; ${hung}: no response within 300 ms; ${stranger}: not etcd 3.4 or newer: HTTP 418; ${upgrading}: not etcd 3.4 or newer: HTTP 101`
   } as EtcdError)
   const closing = none.list('/k/').catch((error: Error) => error)
   none.close()

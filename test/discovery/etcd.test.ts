@@ -89,7 +89,7 @@ t.test('etcd that is down is waited for; a broker that has its place starts with
   machine.start()
   await world.run(minute, allIn([machine]))
   t.match(membershipOf(machine), { nodeId: 1, member: 1, fresh: false })
-  t.match(said(world, 'a').at(-1), 'etcd does not answer; starting with the addresses saved in data_dir')
+  t.match(said(world, 'a').at(-1), 'etcd does not respond; starting with the addresses saved in data_dir')
 })
 
 t.test('a founder whose disk was erased does not found again; deleting the key lets it', async t => {

@@ -82,7 +82,7 @@ export class FakeEtcd implements EtcdPort {
         const lost = world.random.next() < this.amnesia
         world.later(
           lost ? 5000 : world.network.delayMs('etcd', 'broker'),
-          () => lost ? reject(new Error('127.0.0.1:2379: no answer within 5000 ms')) : resolve(result)
+          () => lost ? reject(new Error('127.0.0.1:2379: no response within 5000 ms')) : resolve(result)
         )
       })
     })

@@ -400,5 +400,5 @@ t.test('a name that is in use is waited for, as it may be given up; what will no
   world.rejects = true
   const process = twin.start()
   await world.run(minute)
-  t.match(process.error?.message, /does not take this broker in: too old/)
+  t.match(process.error?.message, /rejected this broker: too old/)
 })

@@ -132,7 +132,7 @@ t.test('etcd goes and comes back, with or without its data', async t => {
   await until(() => one.failures > 3, 'it is noticed')
   t.equal(one.registered, false)
   t.equal(one.registration.peers.length, 1, 'what was known stays')
-  t.equal(one.lines.filter(line => line.startsWith('warn etcd does not answer')).length, 1, 'said once')
+  t.equal(one.lines.filter(line => line.startsWith('warn etcd does not respond')).length, 1, 'said once')
   etcd.keys.clear()
   etcd.leases.clear()
   etcd.down = false

@@ -270,7 +270,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (message.kind === 'turn-end') this.#endTurn()
     const event = this.#host.receive(message, this.#out, this.#now)
     if (event === 'cut') {
-      this.#options.note({ refusal: this.#options.replica.log.rejection }, 'the metadata log takes no writes')
+      this.#options.note({ refusal: this.#options.replica.log.rejection }, 'the metadata log rejects writes')
     }
   }
 
@@ -411,7 +411,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (member === undefined) return undefined
     const nodeId = this.#state.nodeOf(member)!
     if (this.#state.isRetired(member)) {
-      return `the data folder of ${name} was that of node ${nodeId}, which has another one now or was removed`
+      return `the data folder of ${name} belonged to node ${nodeId}, which has a new data folder or was unregistered`
     }
     this.#peers.learn([{ member, nodeId, host, port }], this.#out, this.#now)
     return undefined

@@ -87,7 +87,7 @@ export class Forwards {
         rejection(
           open.request,
           ErrorCode.NOT_CONTROLLER,
-          'the controller was lost before it answered; it may have done what was asked'
+          'lost the connection to the controller before it responded; the request may have taken effect'
         ),
         out
       )
@@ -107,7 +107,7 @@ export class Forwards {
           rejection(
             open.request,
             ErrorCode.REQUEST_TIMED_OUT,
-            'the controller did not answer in time; it may have done what was asked'
+            'the request to the controller timed out; it may have taken effect'
           ),
         out
       )

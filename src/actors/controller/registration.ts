@@ -101,7 +101,7 @@ function isSound (
 }
 
 function bodyProblem (body: BrokerRegistration, { featureLevel }: MetadataState): RegistrationDecided | undefined {
-  if (!isSound(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is not understood')
+  if (!isSound(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is malformed')
   const problem = levelProblem(body, featureLevel)
   return problem === undefined ? undefined : rejection(ErrorCode.UNSUPPORTED_VERSION, problem)
 }
@@ -130,7 +130,7 @@ export function assertFit (record: MetadataRecord, body: BrokerRegistration): vo
 export function assertLevel (level: number, body: BrokerRegistration): void {
   const problem = level > body.features.max ? levelProblem(body, level) : undefined
   if (problem !== undefined) {
-    throw new TooOld(`${problem}, for good: start a program of a newer version on this data_dir`)
+    throw new TooOld(`${problem}, and is never lowered: start a newer version on this data_dir`)
   }
 }
 
@@ -175,7 +175,8 @@ function registered (
 function collision ({ name }: BrokerRegistration): RegistrationDecided {
   return rejection(
     ErrorCode.DUPLICATE_RESOURCE,
-    `a broker with node_id ${name} and another data folder is part of this cluster and running: each needs a name of its own`
+    `a broker with node_id ${name} and another data folder is part of this cluster and running: ` +
+      'each needs a name of its own'
   )
 }
 

@@ -51,7 +51,7 @@ export class Rejoin {
     if (rejection !== undefined && rejection !== this.#rejection) {
       this.#options.note(
         { refusal: rejection },
-        'the cluster does not take this broker back: it serves nobody until it does'
+        'the cluster rejected this broker: it serves no clients until it can rejoin'
       )
     }
     // If no broker gave a definite response, the previous outcome stands.

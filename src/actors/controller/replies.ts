@@ -127,7 +127,7 @@ export function notKnown ({ kind }: { readonly kind: string }): NotKnown {
   return {
     kind: 'not-known',
     errorCode: ErrorCode.UNSUPPORTED_VERSION,
-    errorMessage: `the active controller does not know ${kind}: its program is older`
+    errorMessage: `the active controller does not know ${kind}: it runs an older version`
   }
 }
 

@@ -114,7 +114,8 @@ export class GroupsInMemory implements Actor {
       if (!this.#fits(request.to.length)) {
         return this.#warnOnce(
           {},
-          'consumer groups stay in memory, as one partition of their topic would get too many of them; delete groups that nobody needs'
+          'consumer groups stay in memory, as one partition of their topic would get too many of them; ' +
+            'delete unused groups'
         )
       }
       this.#end(out)
@@ -146,7 +147,7 @@ export class GroupsInMemory implements Actor {
     if (groups > 0) {
       this.#warnOnce(
         { groups },
-        'a partition of the topic of consumer groups was lost before they were in it: their offsets are lost'
+        'a partition of __consumer_offsets was lost before the groups had moved into it: their offsets are lost'
       )
     }
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: true })

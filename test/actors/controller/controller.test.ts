@@ -539,7 +539,7 @@ t.test('a broker alone: nothing is said to anyone, and no time passes for it', a
 t.test('two replicas are made with a warning', async t => {
   const cluster = Cluster.ready()
   t.match(created(cluster, cluster.node(1), create('orders', 2)), {
-    results: [{ errorCode: 0, errorMessage: /takes? no writes/ }]
+    results: [{ errorCode: 0, errorMessage: /accept no writes/ }]
   })
 })
 

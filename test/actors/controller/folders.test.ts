@@ -181,7 +181,7 @@ for (const leads of [true, false]) {
     cluster.advance(25_000)
     t.equal(brokerOf(cluster, 3).member, 4)
     t.equal(earlier.image, undefined)
-    t.ok(earlier.notes.includes('the cluster does not take this broker back: it serves nobody until it does'))
+    t.ok(earlier.notes.includes('the cluster rejected this broker: it serves no clients until it can rejoin'))
   })
 }
 

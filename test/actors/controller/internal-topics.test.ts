@@ -117,7 +117,7 @@ t.test('users cannot change it', async t => {
   const { id } = make(cluster)
   const rejected = {
     errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
-    errorMessage: `${name} is an internal topic: only the cluster itself makes and changes it`
+    errorMessage: `${name} is an internal topic: only the cluster can create or change it`
   }
   t.match(create(cluster, name), { errorCode: ErrorCode.TOPIC_ALREADY_EXISTS })
   for (const topic of [{ name, id: null }, { name: null, id }]) {

@@ -598,7 +598,7 @@ t.test('a program that is older than the feature level of its cluster stops wher
   const tooOld = {
     name: 'TooOld',
     message:
-      'broker broker-3 works at feature levels 1 to 1; the cluster is at 2, for good: start a program of a newer version on this data_dir'
+      'broker broker-3 works at feature levels 1 to 1; the cluster is at 2, and is never lowered: start a newer version on this data_dir'
   }
   t.throws(() => {
     cluster.restart(3)

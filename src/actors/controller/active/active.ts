@@ -135,7 +135,7 @@ export class Active {
     }
     if (!this.#parts.host.canRead) {
       return respond(
-        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no requests at this moment'),
+        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller is not accepting requests at the moment'),
         out
       )
     }
@@ -152,7 +152,7 @@ export class Active {
     }
     if (!this.#canDecide) {
       return respond(
-        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no changes at this moment'),
+        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller is not accepting changes at the moment'),
         out
       )
     }
@@ -470,7 +470,7 @@ export class Active {
     for (const { nodeId, name } of gone) {
       this.#options.note(
         { broker: nodeId, name, silentMs: this.sessions.silentMs(nodeId, this.#now) },
-        'broker is fenced: it was not heard of'
+        'broker is fenced: its session timed out'
       )
     }
     this.#commitQuietly(gone.map(({ nodeId }) => ({ kind: 'broker-fenced', nodeId })), out)
@@ -479,7 +479,7 @@ export class Active {
   #finalize (out: Outbox): void {
     const level = commonLevel(this.state)
     if (level === this.state.featureLevel) return
-    this.#options.note({ featureLevel: level }, 'all brokers can work at a higher feature level: it is final')
+    this.#options.note({ featureLevel: level }, 'finalized a higher feature level, which all brokers support')
     this.#commitQuietly([{ kind: 'feature-finalized', level }, ...groupsToCome(level, this.#topicContext)], out)
   }
 
@@ -497,7 +497,7 @@ export class Active {
     if (records.length > 0) {
       this.#options.note(
         {},
-        'the broker that had the consumer groups in memory is gone, and they with it: groups begin anew'
+        'the broker that held the consumer groups in memory is gone: the groups and their offsets are lost'
       )
     }
     this.#commitQuietly(records, out)

@@ -76,7 +76,7 @@ export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state:
   if (unknown !== undefined) {
     return denied(
       ErrorCode.FEATURE_UPDATE_FAILED,
-      `broker ${unknown} has not come yet: nobody knows up to which level it works`
+      `broker ${unknown} has not registered yet, so its supported levels are unknown`
     )
   }
   return allowed({ kind: 'feature-finalized', level })
@@ -129,7 +129,7 @@ export function decideReassignments (
     }
     if (replicas === null) {
       const record = moveBack({ id, partition }, assignment)
-      if (record === undefined) respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition does not move')
+      if (record === undefined) respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition is not being reassigned')
       else {
         records.push(record)
         respond(ErrorCode.NONE, null)

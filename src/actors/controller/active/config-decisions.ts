@@ -45,13 +45,15 @@ export function configProblem (config: Config, { replicas, featureLevel }: Confi
 
 function dedupProblem ({ 'ringmq.dedup': by = 'off' }: Config, featureLevel: number): string | undefined {
   if (by === 'off' || featureLevel >= dedupLevel) return undefined
-  return `ringmq.dedup needs feature level ${dedupLevel}, and the cluster is at level ${featureLevel}; after all brokers are upgraded, run: ringmq cluster upgrade`
+  return `ringmq.dedup needs feature level ${dedupLevel}, and the cluster is at level ${featureLevel}; ` +
+    'after all brokers are upgraded, run: ringmq cluster upgrade'
 }
 
 function delayProblem (config: Config, featureLevel: number): string | undefined {
   const isCompacted = listElements(config['cleanup.policy'] ?? '').includes('compact')
   return isCompacted
-    ? 'ringmq.delay and cleanup.policy=compact exclude each other: compaction would remove messages before they are delivered'
+    ? 'ringmq.delay and cleanup.policy=compact exclude each other: ' +
+      'compaction would remove messages before they are delivered'
     : pendingProblem(featureLevel)
 }
 
@@ -60,7 +62,7 @@ function insyncProblem (config: Config, replicas: number): string | undefined {
   if (insync <= replicas) return undefined
   return `min.insync.replicas is ${insync}, and the topic has ${replicas} ${
     replicas === 1 ? 'replica' : 'replicas'
-  }: no write with acks=all could ever be answered`
+  }: no write with acks=all could ever be acknowledged`
 }
 
 /**
@@ -93,10 +95,10 @@ function changedConfig (
 }
 
 function wantedValue ({ name, operation, value }: ConfigChange, before: string | undefined): ReadValue {
-  if (value === null) return { problem: `${name} is set to nothing` }
+  if (value === null) return { problem: `${name} has no value` }
   if (operation === 'set') return { value }
   const setting = topicSetting(name)
-  if (setting?.type !== 'list') return { problem: `${name} is no list: it can be set or deleted` }
+  if (setting?.type !== 'list') return { problem: `${name} is not a list: it can only be set or deleted` }
   const [elements, named] = [new Set(listElements(before ?? String(setting.fallback))), new Set(listElements(value))]
   return { value: [...operation === 'append' ? elements.union(named) : elements.difference(named)].join(',') }
 }

@@ -86,7 +86,7 @@ export class Draft {
     if (live.length * 2 <= replicas) {
       return problem(
         ErrorCode.INVALID_REPLICATION_FACTOR,
-        `${replicas} replicas need a majority of as many brokers; ${live.length} of ${count} are there`
+        `${replicas} replicas need a majority of their brokers to be live; ${live.length} of ${count} brokers are live`
       )
     }
     const there = assignPartitions(live, { partitions, replicas: live.length, existing })

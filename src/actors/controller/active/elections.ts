@@ -72,7 +72,7 @@ function finish ({ respond, results, awaited }: Election, out: Outbox): void {
     results[index] = {
       ...results[index]!,
       errorCode: ErrorCode.REQUEST_TIMED_OUT,
-      errorMessage: 'the partition has not changed hands yet'
+      errorMessage: 'the leadership transfer has not completed yet'
     }
   }
   respond({ kind: 'elections-held', errorCode: ErrorCode.NONE, errorMessage: null, results }, out)

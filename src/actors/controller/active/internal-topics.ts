@@ -68,7 +68,7 @@ function nameFreed (name: string, state: MetadataState): MetadataRecord[] {
 function createTopic (name: string, context: TopicContext): TopicCreated | Problem {
   const topic = internalTopic(name)
   if (topic === undefined) {
-    return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, `the cluster makes no topic ${name} for itself`)
+    return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, `${name} is not an internal topic`)
   }
   const { partitions, level } = topic
   if (context.state.featureLevel < level) {

@@ -33,7 +33,7 @@ export function choosePreferred (
     return rejection(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
   }
   if (!leadership.inSync.includes(preferred) || !mayLead(preferred)) {
-    return rejection(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the preferred replica is not in sync, or not there')
+    return rejection(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'the preferred replica is out of sync or unavailable')
   }
   return { to: preferred }
 }
@@ -55,18 +55,20 @@ export function chooseSuccessor (
   const target = targetOf(assignment)
   if (wanted !== undefined) {
     if (!target.includes(wanted)) {
-      return rejection(ErrorCode.REPLICA_NOT_AVAILABLE, 'it holds no replica of the partition')
+      return rejection(ErrorCode.REPLICA_NOT_AVAILABLE, 'the broker holds no replica of the partition')
     }
-    if (wanted === leadership.leader) return rejection(ErrorCode.ELECTION_NOT_NEEDED, 'it leads already')
+    if (wanted === leadership.leader) {
+      return rejection(ErrorCode.ELECTION_NOT_NEEDED, 'the broker is already the leader')
+    }
     return leadership.inSync.includes(wanted) && mayLead(wanted)
       ? { to: wanted }
-      : rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'its replica is not in sync, or not there')
+      : rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'the replica is out of sync or unavailable')
   }
   const others = target.filter(member =>
     member !== leadership.leader && leadership.inSync.includes(member) && mayLead(member)
   )
   if (others.length === 0) {
-    return rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no other replica is in sync and there')
+    return rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'no other in-sync replica is available')
   }
   return { to: others.reduce((best, member) => leads(member) < leads(best) ? member : best) }
 }
@@ -172,6 +174,6 @@ function uncleanChoice (leadership: Leadership | undefined): Choice {
     ? rejection(ErrorCode.ELECTION_NOT_NEEDED, 'the partition has a leader')
     : rejection(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
-      'an unclean election would lose what was acknowledged: no replica is made the leader without a majority'
+      'an unclean election would lose acknowledged writes: no replica becomes the leader without a majority'
     )
 }

@@ -32,7 +32,7 @@ export interface Decision<Result> {
 const internalProblem = (name: string): Problem =>
   problem(
     ErrorCode.INVALID_TOPIC_EXCEPTION,
-    `${name} is an internal topic: only the cluster itself makes and changes it`
+    `${name} is an internal topic: only the cluster can create or change it`
   )
 
 export function decideCreateTopics (
@@ -53,7 +53,7 @@ export function decideCreateTopics (
     const { name, id, partitions, replicas, config } = decided
     // With two replicas the majority is both, so no write is acknowledged while either one is down.
     const warning = replicas === 2
-      ? 'two replicas survive the loss of a disk, and take no writes while one of them is gone: three do both'
+      ? 'two replicas survive the loss of a disk, but accept no writes while one is down: three keep accepting writes'
       : null
     return { name, id, errorCode: ErrorCode.NONE, errorMessage: warning, partitions, replicas, config }
   })

@@ -29,7 +29,7 @@ export function topicNotes (records: readonly MetadataRecord[], state: MetadataS
       case 'topic-renamed':
         return [{
           fields: { topic: nameOf(record.id), name: record.name },
-          text: 'topic renamed: the cluster needs its name for a topic of its own'
+          text: 'topic renamed: its name is needed for an internal topic'
         }]
       case 'topic-deleted':
         return [{ fields: { topic: nameOf(record.id) }, text: 'topic deleted' }]

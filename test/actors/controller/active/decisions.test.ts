@@ -144,9 +144,9 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
   t.match(alter([['retention.ms', 'set', '7'], ['nothing', 'set', '1']]), { problem: /unknown topic setting nothing/ })
   t.match(alter([['nothing', 'delete', null]]), { changed: false }, 'what is not there can be taken away, as in Kafka')
   t.match(alter([['retention.ms', 'set', 'soon']]), { problem: /soon/ })
-  t.match(alter([['retention.ms', 'set', null]]), { problem: /nothing/ })
-  t.match(alter([['retention.ms', 'append', '7']]), { problem: /no list/ })
-  t.match(alter([['nothing', 'append', '7']]), { problem: /no list/ })
+  t.match(alter([['retention.ms', 'set', null]]), { problem: /has no value/ })
+  t.match(alter([['retention.ms', 'append', '7']]), { problem: /is not a list/ })
+  t.match(alter([['nothing', 'append', '7']]), { problem: /is not a list/ })
   t.match(alter([['retention.ms', 'set', '7'], ['retention.ms', 'set', '8']]), { problem: /twice/ })
   t.match(configProblem({ 'min.insync.replicas': '2' }, { replicas: 1, featureLevel: 1 }), /1 replica:/)
   t.equal(configProblem({ 'min.insync.replicas': '2' }, { replicas: 2, featureLevel: 1 }), undefined)
@@ -408,7 +408,7 @@ t.test('a founder that has not come yet counts where a level is asked for, as wh
   t.equal(commonLevel(state), 1)
   t.match(decideFeature({ level: 2 }, state), {
     errorCode: ErrorCode.FEATURE_UPDATE_FAILED,
-    errorMessage: /broker 3 has not come yet/
+    errorMessage: /broker 3 has not registered yet/
   })
   state.apply(registered(3, { features: { min: 1, max: 2 } }))
   t.equal(commonLevel(state), 2)
