@@ -86,8 +86,8 @@ export class EtcdRegistration {
       // The record may have been deleted by hand. An unchanged record is not rewritten, because etcd keeps every
       // version. But a record from an earlier run of this broker is attached to the old lease, and would expire with
       // it.
-      const isThere = this.#written === lease && brokers.some(broker => sameRecord(broker, self))
-      if (!isThere && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
+      const isRegistered = this.#written === lease && brokers.some(broker => sameRecord(broker, self))
+      if (!isRegistered && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
       this.#written = lease
       this.#onBrokers(brokers)
       if (this.#stop.signal.aborted) return

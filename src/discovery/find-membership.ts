@@ -100,7 +100,7 @@ export async function findMembership (options: FindOptions): Promise<Membership>
     })
   }
   if (directory === undefined) return aloneIn(uuidHex(random), config.nodeId, directoryId, true)
-  if (known !== undefined) return await asBefore(options, known)
+  if (known !== undefined) return await savedMembership(options, known)
   if (addresses === undefined) {
     if (!isAlone) {
       throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
@@ -196,7 +196,7 @@ async function openEtcd ({ config, etcd }: Pick<FindOptions, 'config' | 'etcd'>)
  * Returns the membership saved in the data folder. Other brokers are only checked for a cluster mismatch, and need not
  * be up.
  */
-async function asBefore (options: FindOptions, known: Joined): Promise<Membership> {
+async function savedMembership (options: FindOptions, known: Joined): Promise<Membership> {
   const { config, directory } = options
   const { directoryId } = directory!.identity
   const addresses = raftAddresses(config)

@@ -79,7 +79,7 @@ export class ListedBrokers {
   async #find (): Promise<Joined> {
     const { waiting } = this.#self
     for (;;) {
-      const results = await this.#askAll()
+      const results = await this.#probeAll()
       const members = [...results.values()].filter(isMember)
       // No probe is in flight here, so the cluster found in an earlier round can be dropped safely.
       if (members.length === 0) this.#found = undefined
@@ -104,12 +104,12 @@ export class ListedBrokers {
     }
   }
 
-  async #askAll (): Promise<Map<string, ProbeResult>> {
-    const results = await Promise.all(this.#others.map(async endpoint => await this.#ask(endpoint)))
+  async #probeAll (): Promise<Map<string, ProbeResult>> {
+    const results = await Promise.all(this.#others.map(async endpoint => await this.#probe(endpoint)))
     return new Map(this.#others.map((endpoint, index) => [endpoint, results[index]!]))
   }
 
-  async #ask (endpoint: string): Promise<ProbeResult> {
+  async #probe (endpoint: string): Promise<ProbeResult> {
     const { calls, timeoutMs, waiting } = this.#self
     const freshBefore = this.#freshResponses
     const address = parseAddress(endpoint)!
@@ -176,7 +176,7 @@ export class ListedBrokers {
     if (typeof brokers === 'string') return brokers
     const [first] = this.#self.endpoints
     if (first !== this.#endpoint) return `${first} to found the cluster: all ${brokers.length} brokers are there`
-    const again = this.#checked(await this.#askAll())
+    const again = this.#checked(await this.#probeAll())
     if (typeof again === 'string') return again
     if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that have restarted'
     if (this.#others.length === 0) await this.#expectMembers()

@@ -240,7 +240,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#tick()
         break
       default:
-        if ('replyTo' in message) this.#ask(message)
+        if ('replyTo' in message) this.#onLocalRequest(message)
         else this.#handleReplica(message)
     }
     this.#follow()
@@ -367,7 +367,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- requests
 
-  #ask ({ replyTo, correlation, ...request }: LeaderRequest): void {
+  #onLocalRequest ({ replyTo, correlation, ...request }: LeaderRequest): void {
     this.#request(request, (reply, out) => out.tell<Reply>(replyTo, { ...reply, correlation }))
   }
 

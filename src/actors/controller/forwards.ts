@@ -10,7 +10,7 @@ import { rejection, type ActiveRequest, type Respond, type PlainReply } from './
 import type { Forward, ForwardReply } from './peer-messages.ts'
 
 /** The maximum number of forwarded requests in flight. */
-const openMax = 10_000
+const inFlightMax = 10_000
 /** The timeout for a request that has none of its own. */
 const defaultMs = 10_000
 /**
@@ -29,7 +29,7 @@ interface Open {
 }
 
 export class Forwards {
-  readonly #open = new Map<number, Open>()
+  readonly #inFlight = new Map<number, Open>()
   readonly #incarnation: number
   #next = 1
 
@@ -39,24 +39,24 @@ export class Forwards {
   }
 
   get count (): number {
-    return this.#open.size
+    return this.#inFlight.size
   }
 
   /** @returns the message to send to `to`, or undefined if the request was rejected because too many are in flight */
   add (request: ActiveRequest, respond: Respond, to: MemberId, out: Outbox, now: number): Forward | undefined {
-    if (this.#open.size >= openMax) {
+    if (this.#inFlight.size >= inFlightMax) {
       respond(rejection(request, ErrorCode.NOT_CONTROLLER, 'too many requests wait for the controller'), out)
       return undefined
     }
     const limitMs = 'timeoutMs' in request ? Math.min(Math.max(0, request.timeoutMs) + graceMs, longestMs) : defaultMs
     const number = this.#next++
-    this.#open.set(number, { request, respond, to, deadline: now + limitMs, reply: undefined })
+    this.#inFlight.set(number, { request, respond, to, deadline: now + limitMs, reply: undefined })
     return { kind: 'forward', life: this.#incarnation, number, request }
   }
 
   /** Handles a reply. A reply to an earlier incarnation, or to a request that has already failed, is dropped. */
   onReply ({ life, number, reply, endOffset }: ForwardReply, replayedEnd: Offset, out: Outbox): void {
-    const open = life === this.#incarnation ? this.#open.get(number) : undefined
+    const open = life === this.#incarnation ? this.#inFlight.get(number) : undefined
     if (open === undefined) return
     const response = reply as PlainReply
     open.reply = {
@@ -70,7 +70,7 @@ export class Forwards {
 
   /** Releases the replies that were waiting for this broker to replay the log up to `replayedEnd`. */
   replayed (replayedEnd: Offset, out: Outbox): void {
-    for (const [number, open] of this.#open) {
+    for (const [number, open] of this.#inFlight) {
       if (open.reply !== undefined && open.reply.endOffset <= replayedEnd) {
         this.#finish(number, open, open.reply.reply, out)
       }
@@ -79,7 +79,7 @@ export class Forwards {
 
   /** Fails the requests in flight to a broker whose link went down. Their outcome is unknown. */
   lost (member: MemberId, out: Outbox): void {
-    for (const [number, open] of this.#open) {
+    for (const [number, open] of this.#inFlight) {
       if (open.to !== member || open.reply !== undefined) continue
       this.#finish(
         number,
@@ -95,7 +95,7 @@ export class Forwards {
   }
 
   expire (now: number, out: Outbox): void {
-    for (const [number, open] of this.#open) {
+    for (const [number, open] of this.#inFlight) {
       if (open.deadline > now) continue
       // A held reply is still correct, so send it. The exception is a read, whose reply promises that this broker has
       // replayed that far.
@@ -115,7 +115,7 @@ export class Forwards {
   }
 
   #finish (number: number, { respond }: Open, reply: PlainReply, out: Outbox): void {
-    this.#open.delete(number)
+    this.#inFlight.delete(number)
     respond(reply, out)
   }
 }

@@ -41,20 +41,20 @@ function partitionImage (
 ): PartitionImage {
   const leadership = presentLeadership(topic.id, partition, state, leaders)
   const nodes = nodesOf(assignment, state)
-  const isThere = (node: NodeId): boolean => !(state.brokers.get(node)?.fenced ?? node !== self)
+  const isLive = (node: NodeId): boolean => !(state.brokers.get(node)?.fenced ?? node !== self)
   const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
   return {
     actor: actorOf(topic, partition),
     // Report the term even if its leader is retired, because clients ignore updates with an older term.
     term: leaders.get(topic.id, partition)?.term ?? 0 as PartitionImage['term'],
     // Clients know only live brokers, so a leader on a fenced broker is reported as no leader.
-    leader: isThere(leader) ? leader : noNode,
+    leader: isLive(leader) ? leader : noNode,
     thread: leadership?.thread,
     ...nodes,
     isr: leadership === undefined
       ? []
       : nodes.replicas.filter(node => leadership.inSync.some(member => nodeOf(member, state) === node)),
-    offline: nodes.replicas.filter(node => !isThere(node))
+    offline: nodes.replicas.filter(node => !isLive(node))
   }
 }
 

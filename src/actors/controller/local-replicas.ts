@@ -148,14 +148,14 @@ export class LocalReplicas {
         add(this.#obsolete, topic.id, partition)
       }
     }
-    if (this.#running) this.#act(topic.id, partitions, out!)
+    if (this.#running) this.#reconcile(topic.id, partitions, out!)
   }
 
   deleted (topic: TopicState, out: Outbox | undefined): void {
     const partitions = [...this.#wanted.get(topic.id) ?? []]
     this.#wanted.delete(topic.id)
     if (this.#running) {
-      this.#act(topic.id, [...new Set([...partitions, ...this.#local.get(topic.id)?.keys() ?? []])], out!)
+      this.#reconcile(topic.id, [...new Set([...partitions, ...this.#local.get(topic.id)?.keys() ?? []])], out!)
     } else for (const partition of partitions) add(this.#obsolete, topic.id, partition)
   }
 
@@ -168,8 +168,8 @@ export class LocalReplicas {
   /** Starts acting on the assignments, which were only recorded until now. */
   run (out: Outbox): void {
     this.#running = true
-    if (this.#trusted) this.#removeDoomed(out)
-    for (const [topicId, partitions] of this.#wanted) this.#act(topicId, [...partitions], out)
+    if (this.#trusted) this.#removeObsolete(out)
+    for (const [topicId, partitions] of this.#wanted) this.#reconcile(topicId, [...partitions], out)
   }
 
   /**
@@ -187,15 +187,15 @@ export class LocalReplicas {
 
   #trust (out: Outbox): void {
     this.#trusted = true
-    this.#removeDoomed(out)
-    for (const [topicId, locals] of this.#local) this.#act(topicId, [...locals.keys()], out)
+    this.#removeObsolete(out)
+    for (const [topicId, locals] of this.#local) this.#reconcile(topicId, [...locals.keys()], out)
   }
 
   /**
    * Removes the obsolete partitions without another read. None of them has run since startup, and the metadata was
    * confirmed after that.
    */
-  #removeDoomed (out: Outbox): void {
+  #removeObsolete (out: Outbox): void {
     for (const [topicId, partitions] of this.#obsolete) {
       for (const partition of partitions) set(this.#local, topicId, partition, begin('removing'))
       out.effect(this.#options.placer.remove(topicId, [...partitions] as PartitionIndex[]))
@@ -218,35 +218,35 @@ export class LocalReplicas {
       }
     }
     this.#tellLinks(placed, [], out)
-    this.#act(topicId, partitions, out)
+    this.#reconcile(topicId, partitions, out)
     // Leaders announce themselves when elected. Ask again, in case a replica was elected before its placement was
     // confirmed.
     for (const { actor } of placed) out.tell(actor, announceLeader)
   }
 
   failed ({ topicId, partitions }: PlacementFailed, out: Outbox): void {
-    this.#again(topicId, partitions, placementRetryMs, out)
+    this.#scheduleRetry(topicId, partitions, placementRetryMs, out)
   }
 
   stopped ({ topicId, partitions, stopped }: PartitionsStopped, out: Outbox): void {
-    if (!stopped) return this.#again(topicId, partitions, removalRetryMs, out)
+    if (!stopped) return this.#scheduleRetry(topicId, partitions, removalRetryMs, out)
     const locals = this.#local.get(topicId)
     const ended = partitions.filter(partition => locals?.get(partition)?.stage === 'stopping')
     for (const partition of ended) locals!.get(partition)!.stage = 'stopped'
-    this.#act(topicId, ended, out)
+    this.#reconcile(topicId, ended, out)
     this.#removeIfUnassigned(topicId, ended)
   }
 
   removed ({ topicId, partitions, removed }: PartitionsRemoved, out: Outbox): void {
-    if (!removed) return this.#again(topicId, partitions, removalRetryMs, out)
+    if (!removed) return this.#scheduleRetry(topicId, partitions, removalRetryMs, out)
     const locals = this.#local.get(topicId)
     for (const partition of partitions) if (locals?.get(partition)?.stage === 'removing') locals.delete(partition)
     if (locals?.size === 0) this.#local.delete(topicId)
-    this.#act(topicId, partitions, out)
+    this.#reconcile(topicId, partitions, out)
   }
 
   /** Marks the current step of these partitions as failed, and schedules a retry. */
-  #again (topicId: TopicId, partitions: readonly PartitionIndex[], delayMs: number, out: Outbox): void {
+  #scheduleRetry (topicId: TopicId, partitions: readonly PartitionIndex[], delayMs: number, out: Outbox): void {
     const locals = this.#local.get(topicId)
     for (const partition of partitions) if (locals?.has(partition) === true) locals.get(partition)!.failed = true
     out.timer<RetryPlacement>(delayMs, { kind: 'retry-placement', topicId, partitions })
@@ -274,7 +274,7 @@ export class LocalReplicas {
     if (stopping.length > 0) out.effect(placer.stop(topicId, stopping))
     if (removing.length > 0) out.effect(placer.remove(topicId, removing))
     this.#removeIfUnassigned(topicId, stopped)
-    this.#act(topicId, placing, out)
+    this.#reconcile(topicId, placing, out)
   }
 
   /**
@@ -293,7 +293,7 @@ export class LocalReplicas {
         [partition]
       ) => partition)
       if (left.length === 0) return
-      if (!known) return this.#again(topicId, left, placementRetryMs, out)
+      if (!known) return this.#scheduleRetry(topicId, left, placementRetryMs, out)
       for (const partition of left) checked.get(partition)!.stage = 'removing'
       out.effect(this.#options.placer.remove(topicId, left))
     })
@@ -316,7 +316,7 @@ export class LocalReplicas {
 
   // ---- the next step
 
-  #act (topicId: TopicId, partitions: readonly number[], out: Outbox): void {
+  #reconcile (topicId: TopicId, partitions: readonly number[], out: Outbox): void {
     const { placer, state } = this.#options
     const topic = state.topics.get(topicId)
     const specs: PartitionSpec[] = []

@@ -86,7 +86,7 @@ export function decideRegistration (
 }
 
 /** Whether a registration is well formed. It comes from the network, so it is validated before use. */
-function isSound (
+function isWellFormed (
   { name, directoryId, host, port, raftHost, raftPort, rack, features }: {
     readonly [Field in keyof BrokerRegistration]: unknown
   }
@@ -101,7 +101,7 @@ function isSound (
 }
 
 function bodyProblem (body: BrokerRegistration, { featureLevel }: MetadataState): RegistrationDecided | undefined {
-  if (!isSound(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is malformed')
+  if (!isWellFormed(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is malformed')
   const problem = levelProblem(body, featureLevel)
   return problem === undefined ? undefined : rejection(ErrorCode.UNSUPPORTED_VERSION, problem)
 }

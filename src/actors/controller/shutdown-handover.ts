@@ -18,7 +18,7 @@ const stepPartitionsMax = 200
 /**
  * The delay before a transfer is requested again. An immediate retry would only keep the leader from accepting writes.
  */
-const askAgainMs = 1500
+const transferRetryMs = 1500
 /** The key of the metadata group in `#requestedAt`. */
 const metadataKey = ''
 
@@ -27,7 +27,7 @@ export interface ShutdownHandoverStep extends Message {
 }
 const handoverStep: ShutdownHandoverStep = { kind: 'shutdown-handover-step' }
 
-export interface DepartureParts {
+export interface ShutdownHandoverParts {
   readonly self: MemberId
   readonly replica: Replica
   readonly leaders: LeadersTable
@@ -37,7 +37,7 @@ export interface DepartureParts {
 }
 
 export class ShutdownHandover {
-  readonly #parts: DepartureParts
+  readonly #parts: ShutdownHandoverParts
   readonly #requests: BrokerLeaving[] = []
   #deadline = 0
   #begun = false
@@ -46,7 +46,7 @@ export class ShutdownHandover {
   /** The time when each partition was last asked to hand over. */
   readonly #requestedAt = new Map<string, number>()
 
-  constructor (parts: DepartureParts) {
+  constructor (parts: ShutdownHandoverParts) {
     this.#parts = parts
   }
 
@@ -96,7 +96,7 @@ export class ShutdownHandover {
       const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
-      if (requested >= stepPartitionsMax || !this.#mayAsk(`${report.topicId}-${report.partition}`, now)) continue
+      if (requested >= stepPartitionsMax || !this.#mayRequest(`${report.topicId}-${report.partition}`, now)) continue
       requested++
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })
@@ -124,12 +124,12 @@ export class ShutdownHandover {
     )
     if (others.length === 0) return false
     const furthest = others.reduce((best, other) => other.endOffset > best.endOffset ? other : best)
-    if (this.#mayAsk(metadataKey, now)) replica.transfer(furthest.member, out)
+    if (this.#mayRequest(metadataKey, now)) replica.transfer(furthest.member, out)
     return true
   }
 
-  #mayAsk (key: string, now: number): boolean {
-    if (now - (this.#requestedAt.get(key) ?? -Infinity) < askAgainMs) return false
+  #mayRequest (key: string, now: number): boolean {
+    if (now - (this.#requestedAt.get(key) ?? -Infinity) < transferRetryMs) return false
     this.#requestedAt.set(key, now)
     return true
   }

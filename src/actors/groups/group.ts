@@ -507,14 +507,15 @@ export class Group {
   /**
    * Returns the error code that rejects an offset commit, or 0 if the commit is allowed. A commit renews the member's
    * session.
-   * @param isPart  whether the commit is part of a transaction, in which case older producers do not name a member
+   * @param isTransactional  whether the commit is part of a transaction, in which case older producers do not name a
+   *   member
    */
   checkCommit (
     { memberId, instanceId, generation }: Pick<OffsetCommit, 'memberId' | 'instanceId' | 'generation'>,
     now: number,
-    isPart = false
+    isTransactional = false
   ): number {
-    const isAnonymous = isPart && memberId === '' && instanceId === null
+    const isAnonymous = isTransactional && memberId === '' && instanceId === null
     if ((this.state === 'Empty' || isAnonymous) && generation < 0) return ErrorCode.NONE
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection
@@ -522,7 +523,7 @@ export class Group {
     // The member has joined this generation but does not know its partitions yet, so its commit belongs to the previous
     // one. A transactional commit is allowed, because this error is fatal to a producer. The next owner of the
     // partitions fetches their offsets later, and waits for the transaction.
-    if (this.state === 'CompletingRebalance' && !isPart) return ErrorCode.REBALANCE_IN_PROGRESS
+    if (this.state === 'CompletingRebalance' && !isTransactional) return ErrorCode.REBALANCE_IN_PROGRESS
     this.#keepSession(memberId, now)
     return ErrorCode.NONE
   }

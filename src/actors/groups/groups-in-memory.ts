@@ -24,7 +24,7 @@ import type {
 } from './messages.ts'
 
 /** The maximum number of migration requests in flight to the partitions. */
-const openMax = 100
+const inFlightMax = 100
 /** The maximum number of offsets per commit. */
 const offsetsMax = 1000
 const moveDeadlineMs = 10_000
@@ -68,7 +68,7 @@ export class GroupsInMemory implements Actor {
   #attempts = 0
   /** The last warning that was logged. */
   #lastWarning = ''
-  readonly #open = new Map<number, Move>()
+  readonly #inFlight = new Map<number, Move>()
   /** The controller's latest handover request. */
   #request: HandOverGroups | undefined
 
@@ -93,7 +93,7 @@ export class GroupsInMemory implements Actor {
         this.#moved(message as Reply, (message as OffsetsCommitted).errorCodes, out)
         break
       case 'undeliverable':
-        this.#again(message as Reply)
+        this.#requeue(message as Reply)
         break
       default:
         if (this.#coordinator !== undefined) this.#coordinator.receive(message as GroupMessage, out, now)
@@ -124,7 +124,7 @@ export class GroupsInMemory implements Actor {
         if (changed !== undefined) this.#last.push({ kind: 'continue-group', groupId, changed })
       }
     }
-    if (this.#open.size === 0 && this.#rejected.length > 0) {
+    if (this.#inFlight.size === 0 && this.#rejected.length > 0) {
       this.#attempts++
       this.#left.push(...this.#rejected.splice(0))
     }
@@ -155,8 +155,8 @@ export class GroupsInMemory implements Actor {
 
   #resume (out: Outbox): void {
     const { replyTo, correlation, to } = this.#request!
-    while (this.#left.length > 0 && this.#open.size < openMax) this.#move(this.#left.pop()!, to, out)
-    if (this.#open.size > 0) return
+    while (this.#left.length > 0 && this.#inFlight.size < inFlightMax) this.#move(this.#left.pop()!, to, out)
+    if (this.#inFlight.size > 0) return
     const isOver = this.#rejected.length === 0 || this.#attempts >= attemptsMax
     if (this.#rejected.length > 0) {
       const groups = new Set(this.#rejected.map(({ groupId }) => groupId))
@@ -193,22 +193,22 @@ export class GroupsInMemory implements Actor {
   }
 
   #moved ({ correlation }: Reply, errorCodes: readonly number[], out: Outbox): void {
-    const move = this.#open.get(correlation)
+    const move = this.#inFlight.get(correlation)
     if (move === undefined) return
-    this.#open.delete(correlation)
+    this.#inFlight.delete(correlation)
     // Retrying the whole commit is safe, even if some of its offsets were accepted.
     if (errorCodes.some(errorCode => errorCode !== ErrorCode.NONE)) this.#rejected.push(move)
     this.#resume(out)
   }
 
   #move (move: Move, to: readonly ActorId[], out: Outbox): void {
-    this.#open.set(out.ask<GroupRequest>(to[groupPartition(move.groupId, to.length)]!, move, moveDeadlineMs), move)
+    this.#inFlight.set(out.ask<GroupRequest>(to[groupPartition(move.groupId, to.length)]!, move, moveDeadlineMs), move)
   }
 
   /** Queues an undelivered request again. It is sent with the next requests, or when the controller retries. */
-  #again ({ correlation }: Reply): void {
-    const move = this.#open.get(correlation)
-    if (move !== undefined && this.#open.delete(correlation)) this.#left.push(move)
+  #requeue ({ correlation }: Reply): void {
+    const move = this.#inFlight.get(correlation)
+    if (move !== undefined && this.#inFlight.delete(correlation)) this.#left.push(move)
   }
 }
 

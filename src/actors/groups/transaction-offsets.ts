@@ -192,11 +192,17 @@ export class TransactionOffsets {
   #found (producerId: number, outcome: OutcomeKnown | undefined, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const number = staged.openFrom(producerId)!
-    const isIt = outcome?.number === number
-    if (isIt && outcome.outcome === 'open') return
+    const isSameTransaction = outcome?.number === number
+    if (isSameTransaction && outcome.outcome === 'open') return
     // If the producer has had a later transaction, the outcome of this one is unknown, so it is aborted.
     decisions.decide(
-      [{ kind: 'offsets-ended', producerId, number, isCommit: isIt && outcome.outcome === 'committed', at }],
+      [{
+        kind: 'offsets-ended',
+        producerId,
+        number,
+        isCommit: isSameTransaction && outcome.outcome === 'committed',
+        at
+      }],
       () => {},
       out
     )

@@ -201,13 +201,13 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   #handle (message: Message, out: Outbox, now: number): void {
-    const mayAsk = this.#host.canDecide || !('replyTo' in message) || this.#options.needsNoLog(message)
-    if (this.#coordinator !== undefined && mayAsk) this.#coordinator.receive(message, out, now)
-    else if ('replyTo' in message) this.#sendOn(message as Request, out)
+    const canServe = this.#host.canDecide || !('replyTo' in message) || this.#options.needsNoLog(message)
+    if (this.#coordinator !== undefined && canServe) this.#coordinator.receive(message, out, now)
+    else if ('replyTo' in message) this.#reject(message as Request, out)
   }
 
   /** Rejects a request, so that the caller retries at the current coordinator. */
-  #sendOn ({ replyTo, correlation }: Request, out: Outbox): void {
+  #reject ({ replyTo, correlation }: Request, out: Outbox): void {
     out.tell(replyTo, undeliverable(correlation, 'restarting'))
   }
 

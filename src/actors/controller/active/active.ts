@@ -83,7 +83,7 @@ export class Active {
   readonly #lostGroups: LostGroups
   readonly #topicContext: TopicContext
   /** The partitions whose reassignment has completed in this turn. */
-  readonly #arrived = new Map<string, Place>()
+  readonly #reassigned = new Map<string, Place>()
   /** The target configuration that was last requested for the metadata group, as JSON. */
   #wanted = ''
   #now: number
@@ -215,16 +215,16 @@ export class Active {
       }
       case 'drain-broker': {
         const others = this.#candidates(true).filter(({ nodeId }) => nodeId !== request.nodeId).length
-        const [records, verdict] = apart(decideDrain(request, state, others))
+        const [records, verdict] = splitVerdict(decideDrain(request, state, others))
         return [records, { kind: 'broker-drained', ...verdict, partitionsLeft: replicasLeft(request.nodeId, state) }]
       }
       case 'remove-broker': {
-        const [records, verdict] = apart(decideRemoveBroker(request.nodeId, state, this.#isReachable))
+        const [records, verdict] = splitVerdict(decideRemoveBroker(request.nodeId, state, this.#isReachable))
         if (records.length > 0) this.sessions.forget(request.nodeId)
         return [records, { kind: 'broker-removed', ...verdict }]
       }
       case 'finalize-feature': {
-        const [records, verdict] = apart(decideFeature(request, state))
+        const [records, verdict] = splitVerdict(decideFeature(request, state))
         const level = verdict.errorCode === ErrorCode.NONE && !request.validateOnly ? request.level : state.featureLevel
         return [records.length === 0 ? records : [...records, ...groupsToCome(request.level, this.#topicContext)], {
           kind: 'feature-answered',
@@ -418,16 +418,16 @@ export class Active {
     if (leadership === undefined || assignment === undefined) return
     this.#elections.led(id, partition, leadership.leader, out)
     if (!hasArrived(assignment, leadership)) return
-    this.#arrived.set(`${id}-${partition}`, { id, partition })
+    this.#reassigned.set(`${id}-${partition}`, { id, partition })
     out.turnEnd()
   }
 
   // ---- end of turn and timers
 
   turnEnd (out: Outbox): void {
-    if (this.#arrived.size === 0 || !this.#canDecide) return
-    const places = [...this.#arrived.values()]
-    this.#arrived.clear()
+    if (this.#reassigned.size === 0 || !this.#canDecide) return
+    const places = [...this.#reassigned.values()]
+    this.#reassigned.clear()
     const records: MetadataRecord[] = []
     for (const place of places) {
       // A later decision may have changed the target, in which case the reassignment is not complete.
@@ -447,7 +447,7 @@ export class Active {
     if (!this.#canDecide) return
     this.#fence(out)
     this.#finalize(out)
-    this.#giveUpGroups(out)
+    this.#abandonLostGroups(out)
     this.#changeVoters(out)
     for (const { topic, partition } of this.state.moving()) this.leaderChanged(topic.id, partition, out)
     this.#move(out)
@@ -492,7 +492,7 @@ export class Active {
     }
   }
 
-  #giveUpGroups (out: Outbox): void {
+  #abandonLostGroups (out: Outbox): void {
     const records = this.#lostGroups.check(this.#topicContext, this.#committed, this.#now)
     if (records.length > 0) {
       this.#options.note(
@@ -528,6 +528,6 @@ export class Active {
   }
 }
 
-function apart ({ records, ...verdict }: Verdict): [readonly MetadataRecord[], Omit<Verdict, 'records'>] {
+function splitVerdict ({ records, ...verdict }: Verdict): [readonly MetadataRecord[], Omit<Verdict, 'records'>] {
   return [records, verdict]
 }

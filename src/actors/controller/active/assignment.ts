@@ -101,7 +101,7 @@ function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArr
       if (chosen.includes(tally)) continue
       if (
         best === undefined || rackUse(tally) - rackUse(best) < 0 ||
-        (rackUse(tally) === rackUse(best) && hasLess(tally, best, chosen))
+        (rackUse(tally) === rackUse(best) && isLessLoaded(tally, best, chosen))
       ) best = tally
     }
     best!.own++
@@ -121,7 +121,7 @@ function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArr
  * Whether `a` is less loaded than `b`. A tie goes to the broker that shares fewer partitions with those already chosen,
  * so that the work of a failed broker spreads over many others.
  */
-function hasLess (a: Tally, b: Tally, chosen: readonly Tally[]): boolean {
+function isLessLoaded (a: Tally, b: Tally, chosen: readonly Tally[]): boolean {
   const shared = (tally: Tally): number => chosen.reduce((sum, other) => sum + (tally.together.get(other) ?? 0), 0)
   const difference = a.own - b.own || shared(a) - shared(b) || a.replicas - b.replicas ||
     a.candidate.bytes - b.candidate.bytes || a.candidate.nodeId - b.candidate.nodeId

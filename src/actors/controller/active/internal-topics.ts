@@ -55,12 +55,12 @@ export function decideInternalTopic (
   }
   const { id, partitions, replicas, config } = created
   return {
-    records: [...nameFreed(name, state), created],
+    records: [...renameConflicting(name, state), created],
     results: [{ name, id, errorCode: ErrorCode.NONE, errorMessage: null, partitions, replicas, config }]
   }
 }
 
-function nameFreed (name: string, state: MetadataState): MetadataRecord[] {
+function renameConflicting (name: string, state: MetadataState): MetadataRecord[] {
   const present = state.topicByName(name)
   return present === undefined ? [] : [{ kind: 'topic-renamed', id: present.id, name: freeName(`${name}.user`, state) }]
 }
@@ -109,7 +109,7 @@ export function groupsToCome (level: number, { state, random }: TopicContext): M
   const [holder] = [...state.brokers.values()].filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)
   if (holder === undefined) return []
   const { name, partitions } = groupsTopic
-  return [...nameFreed(name, state), {
+  return [...renameConflicting(name, state), {
     kind: 'topic-created',
     name,
     id: uuidHex(random) as TopicId,
