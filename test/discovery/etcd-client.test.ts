@@ -1,4 +1,4 @@
-/** Endpoints that are not what they should be. What etcd itself answers: etcd-server.integration.test.ts. */
+/** The etcd client against misbehaving endpoints. etcd-server.integration.test.ts covers a real etcd. */
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
@@ -42,7 +42,10 @@ t.test('endpoints that are dead, silent or no etcd are passed over, and named wh
   t.ok(await closing instanceof Error, 'a close ends what is under way')
 })
 
-/** As etcd sends them: of a lease that is gone, and of a cluster without a leader, from an ordinary call and inside of a stream. */
+/**
+ * As etcd sends them: of a lease that is gone, and of a cluster without a leader, from an ordinary call and inside of a
+ * stream.
+ */
 const errorForms = {
   'etcd 3.4 and 3.5': {
     gone:

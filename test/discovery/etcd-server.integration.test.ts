@@ -1,4 +1,4 @@
-/** The same with a real etcd: its JSON gateway, leases that end, restarts, silence. */
+/** Discovery with a real etcd: its JSON gateway, expiring leases, restarts and hangs. */
 import t from 'tap'
 import { brokerConfig } from '../../src/base/config/config.ts'
 import { seededRandom } from '../../src/base/prng.ts'

@@ -1,4 +1,6 @@
-/** Fresh brokers with an etcd that is a fake: who founds, who joins, what is refused. The real one: etcd-server.integration.test.ts. */
+/**
+ * Founding, joining and rejection of fresh brokers with a fake etcd. etcd-server.integration.test.ts uses a real one.
+ */
 import t from 'tap'
 import { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
 import type { Membership } from '../../src/discovery/membership.ts'

@@ -1,4 +1,4 @@
-/** An etcd in a world of virtual time: it can be down, and answer nothing although it did what was asked. */
+/** A fake etcd in virtual time. It can be down, or lose the response to a call that it has executed. */
 import type { EtcdPort, Lease } from '../../src/discovery/etcd-client.ts'
 import type { World } from './world.ts'
 

@@ -1,4 +1,6 @@
-/** What a broker is by its folder and its settings, addresses, and what may come from others. */
+/**
+ * A broker's membership by its data folder and settings, its addresses, and the validation of other brokers' messages.
+ */
 import t from 'tap'
 import { formatAddress, parseAddress } from '../../src/base/address.ts'
 import { brokerConfig, ConfigError } from '../../src/base/config/config.ts'

@@ -1,4 +1,4 @@
-/** Fresh brokers with a list: what they found, whom they join, what they refuse, what they say while they wait. */
+/** Fresh brokers with a static list: founding, joining, invalid lists, and the log lines while they wait. */
 import t from 'tap'
 import type { Membership } from '../../src/discovery/membership.ts'
 import { listedMachines, type Machine, World } from './world.ts'

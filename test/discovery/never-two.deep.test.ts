@@ -1,7 +1,7 @@
 /**
- * Brokers with one list, started in any order, killed, erased and started again, on a network that loses and delays: there are never
- * two clusters, and no member's number is ever used by two data folders. `DISCOVERY_SEED=N` runs one seed, `DISCOVERY_SEEDS=N` so
- * many.
+ * Brokers with one list, started in any order, killed, erased and started again, on a network that loses and delays:
+ * there are never two clusters, and no member's number is ever used by two data folders. `DISCOVERY_SEED=N` runs one
+ * seed, `DISCOVERY_SEEDS=N` so many.
  */
 import t from 'tap'
 import { decode } from '../../src/base/encoding/msgpack.ts'
@@ -19,7 +19,7 @@ const healMs = 180_000
 
 const seen = new WeakMap<object, { readonly renames: number, readonly place: DirectoryIdentity | undefined }>()
 
-/** What lies on a machine's disk; undefined: no place in a cluster. */
+/** Returns the identity on a machine's disk, or undefined if it belongs to no cluster. */
 function placeOf ({ disk }: Machine): DirectoryIdentity | undefined {
   const renames = disk.counts.get('rename') ?? 0
   const before = seen.get(disk)
@@ -97,7 +97,10 @@ class Storm {
     }
   }
 
-  /** Whether anybody may still be taken in: the cluster's voters are there, and those that do not know yet that they are will learn it. */
+  /**
+   * Whether anybody may still be taken in: the cluster's voters are there, and those that do not know yet that they are
+   * will learn it.
+   */
   #canWork (): boolean {
     const place = this.world.machines.map(placeOf).find(place => place !== undefined)
     if (place === undefined) return true
@@ -149,7 +152,10 @@ class Storm {
       .length
   }
 
-  /** The moments after somebody got its place are those in which others are on their way: trouble comes there more often. */
+  /**
+   * The moments after somebody got its place are those in which others are on their way: trouble comes there more
+   * often.
+   */
   #onPlace (machine: Machine): void {
     if (this.#calm) return
     // The one that knows most is lost while its word is on its way to others, and comes back knowing nothing.
@@ -200,7 +206,7 @@ class Storm {
   }
 }
 
-/** These show what goes wrong when the word of those who are gone counts. */
+/** These seeds fail if the stale responses of dead brokers are trusted. */
 const telling = [2810346448, 2419489605]
 const { DISCOVERY_SEED: only, DISCOVERY_SEEDS: count = '28' } = process.env
 const seeds = only === undefined ? [...telling, ...testSeeds(Number(count))] : [Number(only)]

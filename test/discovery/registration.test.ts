@@ -1,4 +1,4 @@
-/** A running member and its etcd: registered, lost, registered anew, and never in the way of anything else. */
+/** A running member registers in etcd, registers again after a loss, and keeps working while etcd is down. */
 import t, { type Test } from 'tap'
 import type { PeerAddress } from '../../src/base/address.ts'
 import type { EtcdClient } from '../../src/discovery/etcd-client.ts'

@@ -1,4 +1,4 @@
-/** A broker that has its place and tells its cluster where it is now. */
+/** A restarted member tells its cluster its current address. */
 import t from 'tap'
 import { brokerConfig } from '../../src/base/config/config.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'

@@ -1,6 +1,7 @@
 /**
- * Brokers that look for each other, in virtual time: each a process with its own data folder on a disk that can crash, on a network that
- * is slow, loses what it carries, and delivers answers of those who are dead by then. A cluster's controller is played by a table.
+ * Simulates discovery in virtual time. Each broker is a process with its own data folder on a disk that can crash. The
+ * network is slow, loses messages, and delivers responses from brokers that have since died. A table stands in for each
+ * cluster's controller.
  */
 import { formatAddress, type HostPort, parseAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
@@ -51,7 +52,7 @@ export class World {
   readonly tables = new Map<string, Table>()
   readonly machines: Machine[] = []
   readonly lines: string[] = []
-  /** The controller takes nobody in. */
+  /** Whether the controller rejects all join requests. */
   rejects = false
   network: Network = { delayMs: () => 1, loses: () => false }
   /** Called after every event. */
@@ -92,7 +93,7 @@ export class World {
     if (!until()) this.now = end
   }
 
-  /** Who listens at an address. */
+  /** Returns the process that listens at an address. */
   at (address: string): Process | undefined {
     return this.machines.find(machine => machine.process?.listensAt === address)?.process
   }
@@ -360,7 +361,10 @@ export class Process implements PeerCalls {
     )
   }
 
-  /** The question travels, is answered by whoever is there then, and the answer travels, whether or not who gave it is still there. */
+  /**
+   * Delivers the request to the process that is at the address by then, and returns its response even if that process
+   * has died since.
+   */
   async #call (to: HostPort, timeoutMs: number, ask: (process: Process) => object | undefined): Promise<unknown> {
     const { machine } = this
     const { world } = machine

@@ -1,4 +1,4 @@
-/** One broker of a test: its controller, and what stands around it. */
+/** One broker in a test: a real controller, with fakes for the components around it. */
 import { Controller } from '../../../src/actors/controller/controller.ts'
 import type {
   ClusterImage,
@@ -42,7 +42,7 @@ export class BrokerNode {
   replica: FakeReplica
   entries!: LogEntries<MetadataRecord, Metadata>
   up = true
-  /** What runs here, by actor. */
+  /** The partitions that run on this broker, by actor. */
   readonly partitions = new Map<ActorId, FakePartition>()
   readonly files = new Set<string>()
   /** Where there is one, the controller hears later that partitions run. */
@@ -50,14 +50,14 @@ export class BrokerNode {
   readonly groups = new Map<string, ActorId>()
   readonly replies: AnyMessage[] = []
   readonly forgotten: string[] = []
-  /** What its coordinator in memory was told to hand over. */
+  /** The handover requests that the in-memory group coordinator has received. */
   readonly handovers: AnyMessage[] = []
   peers: ReadonlyArray<{ member: MemberId, host: string, port: number }> = []
   /** The image of its network actor. */
   readonly topics = new Map<TopicId, TopicImage>()
   image: ClusterImage | undefined
   notes: string[] = []
-  /** Of its partitions. */
+  /** The size of the broker's partitions. */
   usedBytes = 0
   change: Parameters<typeof registration>[1]
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
@@ -156,14 +156,14 @@ export class BrokerNode {
     this.#take(this.kit.feed(message as never))
   }
 
-  /** @returns where the answer will be */
+  /** @returns the correlation id of the reply */
   ask (request: Record<string, unknown>): number {
     const correlation = this.#correlation++
     this.feed({ ...request, replyTo: clientId, correlation } as unknown as AnyMessage)
     return correlation
   }
 
-  /** Over connections of its own to whoever is at these addresses: they need not know where this one is. */
+  /** Sends join requests to these hosts on separate connections, so they need not know this broker's address. */
   #askToJoin (hosts: readonly string[], done: (reply: AnyMessage) => void): void {
     const requested = this.cluster.nodes.filter(node =>
       node !== this && node.up && [...this.endpoints, ...hosts].includes(node.raftHost)
@@ -216,7 +216,7 @@ export class BrokerNode {
   #take (out: KitOutbox): void {
     for (const { to, message } of out.told) this.#deliver(to, message as AnyMessage)
     const { kit } = this
-    // What an earlier life had begun is not told to this one.
+    // The effects of an earlier incarnation do not complete in this one.
     for (const effect of out.effects) {
       effect.run(message =>
         this.cluster.later(() => {

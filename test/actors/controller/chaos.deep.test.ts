@@ -1,4 +1,7 @@
-/** Random histories: brokers stop and start, messages are lost, leaders change while topics come, move and go. In the end all is as it was meant. */
+/**
+ * Random histories: brokers restart, messages are lost and leaders change while topics are created, reassigned and
+ * deleted. The cluster must converge on the intended state.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { testSeeds } from '../../seeds.ts'
@@ -150,7 +153,7 @@ class Story {
     if (electable.length > 0) this.cluster.elect(this.#pick(electable).id)
   }
 
-  /** Somebody is away while the others decide so much that their logs may begin behind the end of his. */
+  /** One broker is down while the others commit so much that their logs may start after the end of its log. */
   fallBehind (): void {
     const { cluster } = this
     const up = cluster.nodes.filter(node => node.up)
@@ -183,7 +186,9 @@ class Story {
   }
 }
 
-/** What a broker's image says, a line for each topic and one for the cluster; which actors run here is its own affair. */
+/**
+ * What a broker's image says, a line for each topic and one for the cluster; which actors run here is its own affair.
+ */
 function sees (node: BrokerNode): string[] {
   const topics = [...node.topics.values()].map(topic =>
     JSON.stringify({ ...topic, partitions: topic.partitions.map(partition => ({ ...partition, actor: 0 })) })

@@ -1,7 +1,7 @@
 /**
- * Controllers of several brokers on one thread, with a clock of the test's own. What is not theirs is simple and obeys: a metadata group
- * that commits what a majority has, partitions that have a leader as soon as a majority of their voters runs, links that carry
- * messages or lose them.
+ * Runs the controllers of several brokers on one thread, with a virtual clock. Everything else is a simple fake: a
+ * metadata group that commits what a majority has, partitions that have a leader as soon as a majority of their voters
+ * runs, and links that deliver or lose messages.
  */
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { Founder } from '../../../src/base/address.ts'
@@ -81,7 +81,7 @@ export class Cluster {
     return up.filter(({ replica }) => committed.every(({ batch }, index) => replica.entries[index]?.batch === batch))
   }
 
-  /** Somebody with the longest log among a majority leads in a new term. */
+  /** A broker with the longest log among a majority becomes the leader of a new term. */
   elect (id: number): void {
     const leader = this.node(id)
     const term = Math.max(...this.nodes.map(({ replica }) => replica.term)) + 1 as Term
@@ -100,7 +100,7 @@ export class Cluster {
     this.settle()
   }
 
-  /** Nobody leads for a while. */
+  /** The metadata group has no leader for a while. */
   depose (): void {
     for (const { replica } of this.nodes) {
       replica.role = 'follower'

@@ -1,4 +1,4 @@
-/** Controllers of several brokers together: who decides, who forwards, and what every broker comes to know. */
+/** The controllers of several brokers together: decisions, forwarding, and the metadata that every broker learns. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'
@@ -102,7 +102,7 @@ t.test('an answer waits until the broker that was asked knows what it tells of',
   const node = cluster.node(3)
   const feed = node.feed.bind(node)
   const held: AnyMessage[] = []
-  // What its replica is told comes late.
+  // Messages to this broker's replica are delayed.
   node.feed = message => {
     if (message.kind === 'raft-in') held.push(message)
     else feed(message)
@@ -125,7 +125,7 @@ t.test('what an active controller had decided and nobody else has is refused whe
   const second = cluster.node(2).ask(create('lost-too', 3))
   cluster.settle()
   t.equal(cluster.node(1).respond(first), undefined, 'not before it is committed')
-  // The others elect one of them, who has none of it.
+  // The other brokers elect a leader that has none of these entries.
   cluster.node(1).up = false
   cluster.elect(2)
   cluster.replicates = true

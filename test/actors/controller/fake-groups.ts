@@ -1,9 +1,12 @@
-/** The Raft groups of partitions without Raft: one has a leader as soon as a majority of its voters runs, and goes where it is told. */
+/**
+ * Fake Raft groups for partitions. A group has a leader as soon as a majority of its voters runs, and follows its
+ * target assignment.
+ */
 import type { PartitionSpec } from '../../../src/actors/controller/partition-spec.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import type { BrokerNode } from './broker-node.ts'
 
-/** A partition's group: who runs a replica of it, and who leads. */
+/** A partition's group: the members that run a replica, and its leader. */
 export interface FakeGroup {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
@@ -53,7 +56,7 @@ export class FakeGroups {
         }
       )
     }
-    // Who comes later may be placed first; it does not know who founded the group.
+    // A replica that was added later may be placed first, and does not know the initial voters.
     if (group.term === 0 && group.voters.length === 0) group.voters = initial
     return group
   }

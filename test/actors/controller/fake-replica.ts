@@ -1,4 +1,4 @@
-/** A replica of the metadata group without Raft: a log in memory, in a group that the test leads by the hand. */
+/** A fake replica of the metadata group: an in-memory log, in a group that the test drives directly. */
 import type { Replica, ReplicaMessage, ReplicaOwner } from '../../../src/replica/replica.ts'
 import type { Log } from '../../../src/log/log.ts'
 import { Segment } from '../../../src/log/segment.ts'
@@ -36,7 +36,7 @@ type MetadataLog = Pick<
   'segments'
 >
 
-/** What the controller needs of its replica. */
+/** The part of a replica that the controller uses. */
 type MetadataReplica = Pick<
   Replica,
   'role' |
@@ -130,7 +130,7 @@ export class FakeReplica implements MetadataReplica {
     return 1
   }
 
-  /** Nobody is deposed without knowing it, unless a test says 0. */
+  /** The leader always confirms its leadership, unless a test sets this to 0. */
   confirmedRound = 1
 
   own (owner: ReplicaOwner): void {

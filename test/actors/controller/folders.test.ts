@@ -1,4 +1,6 @@
-/** Data folders that take each other's place, and brokers that come back: who may take over whom, and what is told of those that were replaced. */
+/**
+ * Replaced data folders and returning brokers: which folder may take over a node, and how retired folders are reported.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'
@@ -147,7 +149,10 @@ t.test('brokers that have all moved find each other before anybody leads', async
   }
 })
 
-/** The disk of broker 3 was not mounted: it began with an empty folder, which is in its place now. The right one is started again. */
+/**
+ * The disk of broker 3 was not mounted: it began with an empty folder, which is in its place now. The right one is
+ * started again.
+ */
 function withEarlierFolder (): { cluster: Cluster, earlier: BrokerNode, later: BrokerNode } {
   const cluster = Cluster.ready()
   const earlier = cluster.node(3)

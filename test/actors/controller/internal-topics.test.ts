@@ -1,4 +1,4 @@
-/** The topics that a cluster makes for itself: once, with as many replicas as there are brokers for, and out of the reach of users. */
+/** Internal topics are created once, get more replicas as brokers join, and cannot be changed by users. */
 import t from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'

@@ -1,4 +1,4 @@
-/** What runs on a broker follows what the metadata says, whatever fails and however wishes change meanwhile. */
+/** A broker's replicas follow the metadata, despite failures and assignments that change in the middle of a step. */
 import t from 'tap'
 import { LocalReplicas } from '../../../src/actors/controller/local-replicas.ts'
 import type { PartitionSpec } from '../../../src/actors/controller/partition-spec.ts'

@@ -1,4 +1,4 @@
-/** What operators do to a cluster: brokers that come, go, are drained, lose their disks; partitions that move; leaders that change. */
+/** Cluster operations: adding, draining and removing brokers, lost disks, reassignments and leader changes. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'

@@ -1,4 +1,4 @@
-/** Slots of message groups: who has one keeps its partition, whatever happens to controllers. */
+/** An assigned message group slot keeps its partition, whatever happens to the controllers. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'

@@ -1,4 +1,4 @@
-/** The tables that a controller keeps in memory alone: who leads, who is there, what was forwarded. */
+/** The controller's in-memory tables: leaders, broker sessions and forwarded requests. */
 import t from 'tap'
 import type { Respond, PlainReply } from '../../../src/actors/controller/replies.ts'
 import { Forwards } from '../../../src/actors/controller/forwards.ts'

@@ -1,4 +1,4 @@
-/** A group coordinator on one thread with virtual time: messages go in, answers and timers come out, nothing waits. */
+/** Runs a group coordinator synchronously in virtual time: messages go in, and replies and timers come out. */
 import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
@@ -29,7 +29,7 @@ type ReplyOf<K extends GroupReply['kind']> = Extract<GroupReply, { kind: K }>
 export class GroupKit {
   coordinator: GroupCoordinator
   now = 1000
-  /** Answers by correlation; a second one to the same request throws. */
+  /** The replies by correlation id. A second reply to the same request throws. */
   readonly replies = new Map<number, GroupReply>()
   readonly timers = new Map<number, { dueMs: number, message: Message }>()
   /** Topics that the controller was asked about last. */
@@ -38,9 +38,9 @@ export class GroupKit {
   #unnamed: readonly TopicId[] = []
   /** Correlations that were used. */
   requested = 0
-  /** Questions to coordinators of transactions that are not answered yet, by correlation. */
+  /** The requests in flight to transaction coordinators, by correlation id. */
   readonly requests = new Map<number, RequestBody<JoinTransaction>>()
-  /** Questions for the outcome of a transaction, to each of the coordinators. */
+  /** The requests for a transaction's outcome, one to each transaction coordinator. */
   searches: number[] = []
   /** True: messages are MessagePack on their way, as between threads; else they are plain calls. */
   acrossThreads = false
@@ -115,7 +115,7 @@ export class GroupKit {
     if (names.length > 0) this.coordinator.receive({ kind: 'topics-named', names }, this.outbox, this.now)
   }
 
-  /** Answers the oldest question to a coordinator of transactions. */
+  /** Replies to the oldest request to a transaction coordinator. */
   reply (reply: Partial<Omit<TransactionJoined, 'kind'>> & { readonly kind?: string } = {}): void {
     const [correlation] = this.requests.keys().take(1)
     if (correlation === undefined) throw new Error('nothing was asked')
@@ -127,7 +127,7 @@ export class GroupKit {
     this.coordinator.onReply(reply, this.outbox, this.now)
   }
 
-  /** Sends a request that is answered at once, and returns the answer. */
+  /** Sends a request that gets an immediate reply, and returns the reply. */
   ask<K extends GroupReply['kind']> (kind: K, fields: Fields<GroupRequest>): ReplyOf<K> {
     return this.respond(kind, this.send(fields))
   }
@@ -163,7 +163,9 @@ export class GroupKit {
     return this.send(joinFields(fields))
   }
 
-  /** A newcomer's way in as clients since JoinGroup 4 go it: told its id, it comes again. Returns id and open request. */
+  /**
+   * A newcomer's way in as clients since JoinGroup 4 go it: told its id, it comes again. Returns id and open request.
+   */
   enter (fields: Partial<Fields<JoinGroup>> = {}): { memberId: string, joining: number } {
     const { memberId } = this.ask('joined', joinFields(fields))
     return { memberId, joining: this.sendJoin({ ...fields, memberId }) }
@@ -237,7 +239,7 @@ export class GroupKit {
   }
 }
 
-/** What a newcomer asks. */
+/** Returns the JoinGroup fields of a new member. */
 export function joinFields (fields: Partial<Fields<JoinGroup>> = {}): Fields<JoinGroup> {
   return {
     kind: 'join-group',

@@ -1,4 +1,6 @@
-/** The groups of a partition that three brokers hold: whoever leads it coordinates them, with all that was acknowledged before. */
+/**
+ * Groups in a partition on three brokers: the leader coordinates them, and has everything that was acknowledged before.
+ */
 import t from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
@@ -71,7 +73,7 @@ class Shard {
     return replies[0]
   }
 
-  /** Asks whoever leads until one of them answers, as clients do. */
+  /** Retries a request at the current leader until it gets a reply, as clients do. */
   async call (message: object): Promise<any> {
     for (let i = 0; i < 100; i++) {
       const node = await this.cluster.elected()

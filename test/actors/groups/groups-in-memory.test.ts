@@ -1,4 +1,4 @@
-/** Groups that were in memory, on their way into the partitions of their topic. */
+/** The migration of in-memory groups into the partitions of `__consumer_offsets`. */
 import t from 'tap'
 import { GroupsInMemory, groupsInMemory } from '../../../src/actors/groups/groups-in-memory.ts'
 import type { Joined, OffsetCommit, OffsetsFetched } from '../../../src/actors/groups/messages.ts'

@@ -1,6 +1,6 @@
 /**
- * Random requests and waits against a group: whatever clients do, and whatever the log does, every request gets exactly one answer,
- * generations only grow, a generation has one leader and one assignment, acknowledged commits stay, and nothing is left behind.
+ * Random requests and waits against a group. Whatever the clients and the log do, every request gets exactly one reply,
+ * generations only grow, a generation has one leader and one assignment, acknowledged commits stay, and nothing leaks.
  */
 import t from 'tap'
 import fc from '../../properties.ts'
@@ -28,14 +28,14 @@ const actions = [
   'wait',
   'stale-timer'
 ] as const
-/** Of the log: it stops, goes on, or has another leader. */
+/** The log stalls, resumes, or gets another leader. */
 const logActions = ['stop', 'go-on', 'go-on', 'take-over'] as const
 type Step = { client: number, action: (typeof actions | typeof logActions)[number], amount: number }
 const stepOf = (...actions: Step['action'][]): fc.Arbitrary<Step> =>
   fc.record({ client: fc.nat(clientCount - 1), action: fc.constantFrom(...actions), amount: fc.nat(99) })
 const step = stepOf(...actions)
 
-/** What one client remembers: the last answer to a join that it has seen, and its static id if it has one. */
+/** The state of one client: the last JoinGroup response that it saw, and its static id if it has one. */
 class Client {
   memberId = ''
   joined: Joined | undefined
@@ -53,7 +53,7 @@ class World<Kit extends GroupKit> {
   readonly clients = Array.from({ length: clientCount }, (_, index) => new Client(index >= 3 ? 'static' : null))
   generation = 0
   readonly leaders = new Map<number, Set<string>>()
-  /** Generation → who assigned. */
+  /** Generation → the members that made its assignment. */
   readonly assigners = new Map<number, Set<string>>()
   /** What to do with the answer to a request. */
   readonly #requested = new Map<number, (reply: GroupReply) => void>()
@@ -143,7 +143,7 @@ class World<Kit extends GroupKit> {
     this.check()
   }
 
-  /** Takes in the new answers in the order in which they came, and checks them. */
+  /** Processes and checks the new replies, in order of arrival. */
   check (): void {
     const replies = [...this.kit.replies.entries().drop(this.#seen)]
     this.#seen += replies.length

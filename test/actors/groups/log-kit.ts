@@ -45,7 +45,10 @@ export class LogKit extends GroupKit {
     this.coordinator.settle(this.outbox, this.now)
   }
 
-  /** The coordinator is deposed, and the next one begins. @param kept  so many of its decisions are committed nevertheless */
+  /**
+   * The coordinator is deposed, and the next one begins. @param kept  so many of its decisions are committed
+   * nevertheless
+   */
   takeOver (kept = 0, inheritedAtMs = 0): void {
     const { log } = this
     const lost = log.lose(this.outbox)
@@ -57,7 +60,7 @@ export class LogKit extends GroupKit {
     if (this.commits) this.commitAll()
   }
 
-  /** The request went to a coordinator that could not answer it. */
+  /** Whether the request was rejected, to be retried at another coordinator. */
   isSentOn (correlation: number): boolean {
     return (this.replies.get(correlation)?.kind as string) === 'undeliverable'
   }

@@ -1,4 +1,4 @@
-/** What the entries of a log come to for committed offsets, in the plainest way: all that was ever said of a partition, in order. */
+/** A simple model of committed offsets, which keeps the whole history of each partition in log order. */
 import type { GroupEntry, SavedOffset } from '../../../src/actors/groups/group-entry.ts'
 
 interface Said {

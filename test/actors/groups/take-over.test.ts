@@ -1,4 +1,4 @@
-/** Groups in a log: nobody is told what is not committed, and the next coordinator goes on with what is. */
+/** Groups in a log: no reply reveals uncommitted state, and the next coordinator continues from the committed state. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'

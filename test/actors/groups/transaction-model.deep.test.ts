@@ -1,7 +1,7 @@
 /**
- * Producers commit offsets in transactions, which end while requests and markers are late, doubled or lost and the coordinator of the group
- * changes. Whatever happens: what a producer was told to wait for its commit counts with it, nothing of an aborted transaction does, and nobody
- * who asks for stable offsets is told of older ones.
+ * Producers commit offsets in transactions, while requests and markers are delayed, duplicated or lost and the group
+ * coordinator changes. Acknowledged offsets must take effect when their transaction commits, offsets of an aborted
+ * transaction must not, and a fetch that requires stable offsets must never return older ones.
  */
 import t from 'tap'
 import fc from '../../properties.ts'
@@ -154,7 +154,7 @@ class World {
     })
   }
 
-  /** The answers of the transactions' coordinators are on their way for as long as the walk likes. */
+  /** The replies of the transaction coordinators stay in flight for as long as the test chooses. */
   #respond (): void {
     const [first] = this.kit.requests.keys()
     if (first === undefined) return

@@ -1,4 +1,7 @@
-/** Offsets inside transactions, and their markers: what the coordinator of groups tells producers, consumers and the transactions' coordinators. */
+/**
+ * Transactional offsets and their markers: the group coordinator's replies to producers, consumers and transaction
+ * coordinators.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'

@@ -1,4 +1,4 @@
-/** Where partitions go: spread evenly, over racks, never twice on one broker, and always the same for the same input. */
+/** Partition assignment is even, spreads over racks, never puts two replicas on one broker, and is deterministic. */
 import fc from '../../../properties.ts'
 import t from 'tap'
 import {

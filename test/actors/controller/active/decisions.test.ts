@@ -1,4 +1,4 @@
-/** What becomes of requests: topics, settings, registrations, voters of the metadata group, moves that are needed. */
+/** The active controller's decisions: topics, settings, registrations, metadata voters and necessary reassignments. */
 import t from 'tap'
 import type { Candidate } from '../../../../src/actors/controller/active/assignment.ts'
 import { commonLevel, decideFeature } from '../../../../src/actors/controller/active/cluster-decisions.ts'

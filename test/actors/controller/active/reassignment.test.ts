@@ -1,4 +1,4 @@
-/** Moves of partitions: what is meant, who may go when, and that a move can be changed and taken back at any time. */
+/** Partition reassignment: the target, when old replicas may go, and changing or cancelling it at any time. */
 import t from 'tap'
 import { MetadataState, targetOf, type Assignment } from '../../../../src/actors/controller/metadata/state.ts'
 import { arrive, hasArrived, moveBack, moveTo } from '../../../../src/actors/controller/active/reassignment.ts'

@@ -1,4 +1,4 @@
-/** Snapshots of the metadata: they stand for the log below them, on this broker and on another one. */
+/** A metadata snapshot replaces the log below it, both on the broker that took it and on another one. */
 import t from 'tap'
 import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../../../src/actors/controller/metadata/record.ts'

@@ -1,4 +1,6 @@
-/** The state machine of the metadata log: what records mean, that a log gives one state, and that old logs can be read. */
+/**
+ * The state machine of the metadata log: what records mean, that a log gives one state, and that old logs can be read.
+ */
 import t from 'tap'
 import type { MetadataRecord } from '../../../../src/actors/controller/metadata/record.ts'
 import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts'
