@@ -194,7 +194,7 @@ export class Claims {
 
   #isFull (names: readonly string[]): boolean {
     const { reservations, jobLimits: { reservationsMax, tubesMax } } = this.#options
-    if (this.#byToken.size >= claimsMax || reservations.count >= reservationsMax) return true
+    if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
     // A claim makes the tubes that it names. It has a margin, so that workers can wait while puts are at their limit.
     const tubes = this.#options.tubes()
     return tubes.count + names.length > 1.5 * tubesMax && names.some(name => tubes.find(name) === undefined)

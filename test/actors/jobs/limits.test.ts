@@ -65,3 +65,18 @@ t.test('the statistics that changed longest ago are forgotten', async t => {
   t.ok(kept.length >= 10 && kept.length <= 20 && kept.includes(100))
   t.equal(histories.find(1)!.releases, 101)
 })
+
+t.test('claims whose responses wait for a commit count towards the limit', async t => {
+  const jobs = await setUp()
+  await jobs.put('x')
+  const commit = await jobs.holdCommits()
+  const first = jobs.send(jobs.claimRequest())
+  for (let round = 0; round < 100; round++) {
+    for (let i = 0; i < 1000; i++) jobs.send(jobs.claimRequest())
+    await jobs.cluster.run(1)
+  }
+  t.match(await jobs.call(jobs.claimRequest()), throttled)
+  await commit()
+  t.match(first(), { errorCode: ErrorCode.NONE })
+  t.same(await jobs.claim(), [])
+})
