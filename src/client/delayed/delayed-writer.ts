@@ -170,7 +170,7 @@ export class DelayedWriter {
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
-        if (isRejected(error) && !isForgotten(error)) throw error
+        if (isRejected(error) && !isForgotten(error) && attempts <= 1) throw error
         // The sequence numbers that the partition expects are unknown, so the next batch needs a new producer id.
         if (this.#producer === identityRequest) this.#producer = undefined
         if (!isRejected(error) || attempts > 1 || !mayBegin) throw error

@@ -6,9 +6,9 @@
  * |---|---|
  * | stored | goes on behind its sequence numbers |
  * | response lost | retries it with the same numbers |
- * | rejected | gives its numbers to the next batch |
+ * | rejected at the first attempt | gives its numbers to the next batch |
  * | producer unknown ({@link isForgotten}) | restarts at 0 with another epoch or producer id |
- * | still unknown at the deadline | the same, because its numbers may be taken |
+ * | still unknown at the deadline, or rejected on a retry | the same, because its numbers may be taken |
  */
 import type { Codec } from '../../record/compression.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
@@ -57,5 +57,5 @@ const forgotten: ReadonlySet<string> = new Set([
 /** Whether the partition does not know what this producer sent before. */
 export const isForgotten = (error: unknown): boolean => error instanceof BrokerError && forgotten.has(error.code)
 
-/** Whether the broker rejected the batch for good, so that it took no sequence numbers. */
+/** Whether the broker rejected the batch for good. An earlier attempt may still have stored it. */
 export const isRejected = (error: unknown): boolean => error instanceof BrokerError && !error.canRetry

@@ -215,8 +215,10 @@ export class OpenTransaction implements Transaction {
       transactionalId: this.#session.transactionalId,
       version: produceVersion(this.#identity)
     }
+    let attempts = 0
     try {
       const baseOffset = await this.#router.requestLeader(topic, partition, true, async connection => {
+        attempts++
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
         checkTopic(topic, errorCode, errorMessage)
         return baseOffset
@@ -226,7 +228,7 @@ export class OpenTransaction implements Transaction {
       return baseOffset
     } catch (error) {
       this.fail(error)
-      if (!isRejected(error)) this.#hasLostBatch = true
+      if (!isRejected(error) || attempts > 1) this.#hasLostBatch = true
       throw error
     }
   }

@@ -214,3 +214,18 @@ t.test('a leader that moves gets the same batch again; without any answer nobody
   t.equal(await put('c'), idOf(1))
   t.match(sent.at(-1), { producer: 2, sequence: 0 })
 })
+
+t.test('a batch that is rejected on a retry may be stored, so the next one does not reuse its numbers', async t => {
+  const errorCodes = [ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.MESSAGE_TOO_LARGE]
+  const { client, sent } = await open(t, (_sent, count) => ({ errorCode: errorCodes[count - 1] ?? ErrorCode.NONE }))
+  const put = async (value: string) => await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)
+  await t.rejects(put('a'), { code: 'MESSAGE_TOO_LARGE' })
+  await t.rejects(put('b'), { code: 'MESSAGE_TOO_LARGE' })
+  await put('c')
+  t.same(sent.map(({ producer, sequence, values }) => [producer, sequence, ...values]), [
+    [1, 0, 'a'],
+    [1, 0, 'b'],
+    [1, 0, 'b'],
+    [2, 0, 'c']
+  ])
+})

@@ -96,6 +96,22 @@ for (const version of [2, 1]) {
       t.same(await valuesIn(broker.address, 'orders'), ['b'])
     })
 
+    t.test('a batch that is stored and then rejected on its retry does not hide the next one', async t => {
+      const { broker, producer } = await open(t)
+      await producer.transaction(send('orders', 'a'))
+      const errorCodes = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.MESSAGE_TOO_LARGE]
+      const { request: original } = Connection.prototype
+      Connection.prototype.request = async function (api, version, request) {
+        const response: any = await original.call(this, api, version, request)
+        if (api.name === 'produce') response.topics[0].partitions[0].errorCode = errorCodes.shift()
+        if (errorCodes.length === 0) Connection.prototype.request = original
+        return response
+      }
+      await t.rejects(producer.transaction(send('orders', 'b')), { code: 'MESSAGE_TOO_LARGE' })
+      await producer.transaction(send('orders', 'c'))
+      t.same(await valuesIn(broker.address, 'orders'), ['a', 'c'])
+    })
+
     t.test('work that never ends is aborted', async t => {
       const { broker, producer } = await open(t, { timeout: '300ms' })
       let late: Transaction | undefined
