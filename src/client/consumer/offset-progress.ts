@@ -57,7 +57,9 @@ export class OffsetProgress {
   add ({ messages, next }: MessageBatch): TrackedMessage[] {
     for (const { topic, partition, offset } of next) this.#partitionOf(topic, partition).end = offset
     let partition: PartitionProgress | undefined
-    const added = messages.map(message => {
+    const added: TrackedMessage[] = []
+    // With `map`, V8 drops the callback's optimized code at full garbage collections and has to compile it again.
+    for (const message of messages) {
       if (partition === undefined || partition.partition !== message.partition || partition.topic !== message.topic) {
         partition = this.#partitionOf(message.topic, message.partition)
       }
@@ -72,8 +74,8 @@ export class OffsetProgress {
       if (partition.last === undefined) partition.first = tracked
       else partition.last.next = tracked
       partition.last = tracked
-      return tracked
-    })
+      added.push(tracked)
+    }
     for (const { topic, partition } of next) this.#pace(this.#partitionOf(topic, partition))
     return added
   }
