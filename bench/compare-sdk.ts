@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, projectRoot, wants } from './harness.ts'
-import type { SdkTurns } from './loads/sdk-turns.ts'
+import type { SdkTurns, TurnCost } from './loads/sdk-turns.ts'
 import { startRingmq } from './subjects.ts'
 
 const options = benchOptions()
@@ -22,8 +22,16 @@ const messages = 20_000
 const warmupTurns = options.smoke ? 0 : 10
 const turns = options.smoke ? 1 : 30
 
-/** Returns the CPU µs that a message cost each process. */
-async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<number[]> {
+const measures = {
+  // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
+  'in the median turn': (costs: TurnCost[]) => median(costs.map(({ inTurn }) => inTurn)),
+  // The median leaves out rare costs, and work that one commit does within its turns and the other between them.
+  'in all turns and pauses': (costs: TurnCost[]) =>
+    costs.reduce((sum, { withPause }) => sum + withPause, 0) / costs.length
+}
+
+/** Returns the costs of each process's turns. */
+async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<TurnCost[][]> {
   const topic = work.startsWith('send') ? 'written' : 'read'
   const children = await Promise.all(roots.map(async root => {
     const load: SdkTurns = { root, broker, work, topic, messages, valueBytes }
@@ -31,18 +39,17 @@ async function runRound (broker: string, work: SdkTurns['work'], round: number):
     await once(child, 'message')
     return child
   }))
-  const costs = roots.map((): number[] => [])
+  const costs = roots.map((): TurnCost[] => [])
   for (let turn = 0; turn < warmupTurns + turns; turn++) {
     for (const place of roots.keys()) {
       const index = (place + turn + round) % roots.length
       children[index]!.send('turn')
-      const [cost] = await once(children[index]!, 'message') as [number]
+      const [cost] = await once(children[index]!, 'message') as [TurnCost]
       if (turn >= warmupTurns) costs[index]!.push(cost)
     }
   }
   for (const child of children) child.disconnect()
-  // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
-  return costs.map(median)
+  return costs
 }
 
 const { port, stop } = await startRingmq({ flush: 'os', threads: 1 })
@@ -54,14 +61,19 @@ try {
     await client.producer().sendBatch(batch)
   }
   for (const work of works) {
-    const rounds: number[][] = []
-    for (let round = 0; round < options.rounds; round++) rounds.push(await runRound(broker, work, round))
-    const ratios = (index: number): string => {
-      const all = rounds.map(costs => costs[index]! / costs[0]!)
-      return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
+    const runs: TurnCost[][][] = []
+    for (let round = 0; round < options.rounds; round++) runs.push(await runRound(broker, work, round))
+    for (const [name, measure] of Object.entries(measures)) {
+      const rounds = runs.map(processes => processes.map(measure))
+      const ratios = (index: number): string => {
+        const all = rounds.map(costs => costs[index]! / costs[0]!)
+        return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
+      }
+      console.log(
+        `${work}: ${figure(median(rounds.map(([cost]) => cost!)))} CPU µs a message with ${revision}, ${name}`
+      )
+      console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
     }
-    console.log(`${work}: ${figure(median(rounds.map(([cost]) => cost!)))} CPU µs a message with ${revision}`)
-    console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
   }
 } finally {
   await stop()

@@ -12,6 +12,13 @@ export interface SdkTurns {
   readonly valueBytes: number
 }
 
+/** CPU µs a message. */
+export interface TurnCost {
+  readonly inTurn: number
+  /** With the pause before the turn, in which a process still reads what it has fetched ahead and collects garbage. */
+  readonly withPause: number
+}
+
 type Turn = () => Promise<unknown>
 
 const callMessages = 100
@@ -68,11 +75,14 @@ if (import.meta.main) {
   const load = JSON.parse(process.argv[2]!) as SdkTurns
   const sdk = await import(pathToFileURL(join(load.root, 'src/index.ts')).href) as { RingMQ: typeof RingMQ }
   const turn = works[load.work](new sdk.RingMQ({ brokers: load.broker }), load)
+  const spent = ({ user, system } = process.cpuUsage()): number => (user + system) / load.messages
+  let paused = spent()
   process.on('disconnect', () => process.exit(0)).on('message', async () => {
-    const before = process.cpuUsage()
+    const before = spent()
     await turn()
-    const { user, system } = process.cpuUsage(before)
-    process.send!((user + system) / load.messages)
+    const after = spent()
+    process.send!({ inTurn: after - before, withPause: after - paused } satisfies TurnCost)
+    paused = after
   })
   process.send!('ready')
 }

@@ -93,5 +93,5 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
   const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], {
     withinMs: 300_000
   })
-  t.match(sdk.stdout, /^send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\nrun: /)
+  t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){2}run: /)
 })
