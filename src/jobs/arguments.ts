@@ -1,32 +1,40 @@
-/** What programs give to the calls of a queue, and what is allowed. Each function throws a RingMQError, `INVALID_ARGUMENT`. */
+/**
+ * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
+ */
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
 import type { NewJob } from './storage.ts'
 
-/** Options of a job that is put. */
+/** Options for putting a job. */
 export interface PutOptions {
-  /** The smallest goes first: whole numbers from 0 to 4294967295, by default 1024. */
+  /** An integer from 0 to 4294967295; 1024 by default. Jobs with lower values are reserved first. */
   readonly priority?: number | undefined
-  /** The job is not given out before this time has passed; none by default. */
+  /** The job cannot be reserved before this time has passed; no delay by default. */
   readonly delay?: Duration | undefined
-  /** Time to run: how long a worker may have the job without a sign of life; `'60s'` by default. Then others get it. */
+  /**
+   * Time to run: how long a worker may hold the job without touching it; `'60s'` by default. After that, other workers
+   * can reserve the job.
+   */
   readonly ttr?: Duration | undefined
-  /** An id of your own, up to 255 bytes: while a job with it is in the topic, in whatever state, no other one is put, and `put` returns that one's id. */
+  /**
+   * An idempotency key of up to 255 bytes. While the topic has a job with this key, in any state, `put` stores no new
+   * job and returns the id of the existing one.
+   */
   readonly uniqueId?: string | undefined
 }
 
 /** A job for `queue.putBatch`. */
 export interface JobToPut extends PutOptions {
   readonly topic: string
-  /** Text or bytes, at most 16 MiB; `JSON.stringify` makes text of an object. */
+  /** Text or bytes, at most 16 MiB. Use `JSON.stringify` for an object. */
   readonly body: string | Uint8Array
 }
 
 const defaultPriority = 1024
 const priorityMax = 2 ** 32 - 1
 const defaultTtrMs = 60_000
-/** Ten years: longer ones are mistakes. */
+/** Ten years. A longer duration is assumed to be a mistake. */
 const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
 const bodyBytesMax = 16 * 1024 ** 2
@@ -93,7 +101,7 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   return ms
 }
 
-/** The option `timeout` of a storage, in milliseconds. */
+/** Returns the `timeout` option of a storage, in milliseconds. */
 export const checkedTimeout = (timeout: Duration | undefined): number =>
   checkedDuration('timeout', timeout, 1) ?? 10_000
 
@@ -108,7 +116,7 @@ export function checkedBytes (bytesMax: unknown): number {
   throw invalidArgument('bytesMax', bytesMax, "a number of bytes above 0, or a text such as '1GB'")
 }
 
-/** A misspelt option would have no effect. */
+/** Rejects unknown options, because a misspelt option would silently have no effect. */
 export function checkOptions (options: object | undefined, names: readonly string[]): void {
   if (options !== undefined && (typeof options !== 'object' || options === null)) {
     throw invalidArgument('options', options, `an object with ${names.join(', ')}`)

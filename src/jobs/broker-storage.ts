@@ -1,6 +1,6 @@
 /**
- * Jobs in a cluster of brokers: the same ones that clients of beanstalkd's protocol see (docs/guides/jobs.md). The brokers keep time, and tell a worker that
- * waits as soon as there is a job.
+ * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
+ * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
 import { createHash } from 'node:crypto'
 import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
@@ -11,7 +11,7 @@ import type { ClaimedJob, JobClient, JobToFinish, SeenJob as JobSeen } from '../
 import { sleep } from '../client/timers.ts'
 import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
 
-/** Options of `new BrokerStorage()`: those of `new RingMQ()`. */
+/** Options of `new BrokerStorage()`, which are the same as those of `new RingMQ()`. */
 export type BrokerStorageOptions = RingMQOptions
 
 interface Finishing {
@@ -21,20 +21,20 @@ interface Finishing {
 }
 
 interface CallOptions {
-  /** Errors that mean that there is no room. */
+  /** The error codes that mean that the queue is full. */
   readonly full?: ReadonlySet<string>
-  /** It waits for jobs, so `close()` does not wait for it. */
+  /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
   readonly waits?: boolean
 }
 
 const topicBytesMax = 200
-/** Of the bodies in one request. */
+/** Limits the total size of the bodies in one request. */
 const putBytesMax = 16 * 2 ** 20
 const finishingMax = 1000
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
-/** Jobs in a cluster of brokers, which clients of beanstalkd see as well. */
+/** Stores jobs in a cluster of brokers, where beanstalkd clients can see them too. */
 export class BrokerStorage implements JobStorage {
   readonly isShared = true
   readonly canWait = true
@@ -56,7 +56,7 @@ export class BrokerStorage implements JobStorage {
 
   async open (): Promise<void> {
     const closes = this.#closes
-    // Loaded late, as programs with other storages need none of it.
+    // Imported lazily, because programs with other storages do not need these modules.
     const [{ Cluster }, { JobClient }] = await Promise.all([
       import('../client/cluster/cluster.ts'),
       import('../client/jobs/job-client.ts')
@@ -67,7 +67,7 @@ export class BrokerStorage implements JobStorage {
     this.#cluster = new Cluster(this.#options)
     this.#jobs = new JobClient(this.#cluster)
     try {
-      // The first question has the queue made where there is none.
+      // The first request makes the brokers create the job queue if it does not exist.
       await this.counts('default')
     } catch (error) {
       await this.close()
@@ -146,11 +146,11 @@ export class BrokerStorage implements JobStorage {
     const counts = tubes.map(({ name, delayed, ready, reserved, buried }) =>
       [name, { delayed, ready, reserved, buried }] as const
     )
-    // Others are there because somebody waits for them.
+    // Omit empty tubes, which exist only because a client uses or watches them.
     return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
   }
 
-  /** What is finished in one turn of the event loop goes as one request. */
+  /** Batches the jobs that are finished in one event loop turn into one request. */
   async #finish (job: JobToFinish): Promise<boolean> {
     return await new Promise((resolve, reject) => {
       this.#finishing.push({ job, resolve, reject })
@@ -164,7 +164,7 @@ export class BrokerStorage implements JobStorage {
     const finishing = this.#finishing
     this.#finishing = []
     this.#client(async client => await client.finish(finishing.map(({ job }) => job))).then(
-      // An earlier call had done it: for the caller of this one the reservation was over.
+      // A repeat counts as a failure: an earlier call had already ended the reservation.
       done => {
         for (const [index, { isDone, isRepeated }] of done.entries()) finishing[index]!.resolve(isDone && !isRepeated)
       },
@@ -175,7 +175,7 @@ export class BrokerStorage implements JobStorage {
   }
 
   async #request<T> (request: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
-    // What was asked for before is done before.
+    // Send the queued finishes first, so that calls take effect in order.
     this.#sendFinishing()
     return await this.#client(request, options)
   }
@@ -199,7 +199,7 @@ function tubeOf (topic: string): string {
   throw invalidArgument('topic', topic, `with brokers at most ${topicBytesMax} bytes`)
 }
 
-/** The brokers' name for a reservation: 53 bits of a hash, so that two tokens never have the same one. */
+/** Converts a token to the brokers' numeric form: 53 bits of a hash, which makes collisions negligible. */
 function numberOf (token: string): number {
   const digest = createHash('sha256').update(token).digest()
   return (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
@@ -217,7 +217,7 @@ const stored = ({ id, tube, body, priority, ttrMs, attempts, crashes }: ClaimedJ
 
 const seen = (job: JobSeen): SeenJob => ({ ...stored(job), state: job.state, remainingMs: job.remainingMs })
 
-/** What the leader refuses new jobs with when there is no room for them. */
+/** The errors with which the leader rejects new jobs when it has no capacity for them. */
 const fullErrors: ReadonlySet<string> = new Set(['POLICY_VIOLATION', 'KAFKA_STORAGE_ERROR'])
 const ownErrors: ReadonlySet<string> = new Set(['INVALID_ARGUMENT', 'TOO_MANY_WAITING', 'CLOSED'])
 

@@ -1,9 +1,9 @@
 /**
- * Gives the calls of one program their order, although they share several connections. Calls run in rounds: neighbours that do not depend on each
- * other run at once, and the next round waits for them.
+ * Preserves the order of one program's calls, although they use several connections. Calls run in rounds: adjacent,
+ * independent calls run concurrently, and the next round waits for them.
  *
  * ```
- *  asked:   put put finish(1) finish(2) finish(1) claim
+ *  calls:   put put finish(1) finish(2) finish(1) claim
  *  rounds: |put put|finish(1) finish(2)|finish(1)|claim|
  * ```
  */
@@ -27,14 +27,18 @@ export class CallRounds<Kind extends string> {
 
   /**
    * @param roundCallsMax  how many calls of a kind run at once; a round has one kind only
-   * @param silentMsMax    a call is refused with `UNAVAILABLE` when it has waited for so long, and none has succeeded meanwhile
+   * @param silentMsMax    a call fails with `UNAVAILABLE` if it has waited this long and no call has succeeded
+   *   meanwhile
    */
   constructor (roundCallsMax: Readonly<Record<Kind, number>>, silentMsMax: number) {
     this.#roundCallsMax = roundCallsMax
     this.#silentMsMax = silentMsMax
   }
 
-  /** Runs a call after those that were asked for before. @param key  calls with the same one never run at once */
+  /**
+   * Runs a call after all earlier calls.
+   * @param key  calls with the same key never run concurrently
+   */
   async run<T> (kind: Kind, run: () => Promise<T>, key: unknown = {}): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const respond = (result: T): void => {
@@ -57,7 +61,7 @@ export class CallRounds<Kind extends string> {
   }
 
   async #runAll (): Promise<void> {
-    // The time until now was that of a blocked event loop, and no silence of the database.
+    // Any delay so far came from a blocked event loop, and must not count as silence of the database.
     this.#respondedMs = systemClock.monotonicMs()
     while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
     this.#isRunning = false

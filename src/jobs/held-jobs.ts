@@ -8,7 +8,7 @@ export interface Hold {
   readonly job: Job
   /** When the reservation ends, by the monotonic clock. */
   deadlineMs: number
-  /** The handler of a task works on the job. The task watches the deadline, and ends the hold. */
+  /** Whether a task's handler is working on the job. If so, the task watches the deadline and ends the hold. */
   hasHandler: boolean
   /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
   outcome: Outcome | undefined
@@ -17,11 +17,11 @@ export interface Hold {
 const cleanAtMin = 1000
 
 export class HeldJobs {
-  /** By the job's id: a new reservation replaces an earlier one, which has expired. */
+  /** The holds by job id. A new reservation replaces an earlier one, which has expired. */
   readonly #holds = new Map<number, Hold>()
-  /** A handler may go on after it has finished its job. */
+  /** The number of running handlers. A handler may keep running after it has finished its job. */
   #handlers = 0
-  /** Workers that never finish their jobs leave them here. Expired ones are removed at this size. */
+  /** Expired holds are removed when the map reaches this size. They come from workers that never finish their jobs. */
   #cleanAt = cleanAtMin
   #whenIdle: PromiseWithResolvers<void> | undefined
 

@@ -1,5 +1,8 @@
-/** What programs import from `ringmq/jobs`: a job queue in the program itself. It needs no broker, but can keep its jobs there. */
-// The types name Buffer and others of Node.js, which TypeScript 7 does not load by itself.
+/**
+ * The exports of `ringmq/jobs`: a job queue that runs inside the program. It needs no broker, but can store its jobs in
+ * one.
+ */
+// The types refer to Buffer and other Node.js types, which TypeScript 7 does not load by itself.
 /// <reference types="node" preserve="true" />
 import { nodeProblem } from '../base/node-version.ts'
 

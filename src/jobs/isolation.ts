@@ -10,8 +10,9 @@
  * Each of the two closed phases lasts at most `phaseMsMax`, so that one long job cannot stall all tasks. Two suspects
  * never run at once, however long they take. So a job that ends its process costs any other job at most one crash.
  *
- * A kill or an outage leaves many suspects. So a worker that has outlasted one wait is not waited for again, and after
- * the process was closed for `phaseMsMax` in all, it admits no suspect for as long.
+ * A kill or an outage leaves many suspects, and two rules keep them from starving other jobs. A worker that has
+ * outlasted one wait is not waited for again. After the process has been closed for a total of `phaseMsMax`, it rests:
+ * it admits no suspect for as long as it was closed.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import { unlessAborted } from '../client/arguments.ts'
@@ -21,15 +22,18 @@ import { within } from './stopping.ts'
 export class Isolation {
   readonly #phaseMsMax: number
   readonly #clock: Clock
-  /** Workers that reserve or hold a job, and that a suspect waits for. */
+  /** The workers that are reserving or holding a job, which a suspect waits for. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
-  /** The first waiting worker makes it: this module must load on an old Node.js, to name the version needed. */
+  /**
+   * Created lazily, because this module must load on an old Node.js so that the library can report the required
+   * version.
+   */
   #opening: PromiseWithResolvers<void> | undefined
   #hasSuspect = false
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
-  /** How long it was closed since the last rest. */
+  /** The total time for which the process was closed since the last rest. */
   #closedMs = 0
   #restEndMs = -Infinity
 
@@ -105,5 +109,5 @@ export class Isolation {
   }
 }
 
-/** All tasks share it, whatever their queue is, because a crash ends them all. */
+/** The instance that all tasks of all queues share, because a crash ends them all. */
 export const isolation = new Isolation(60_000)

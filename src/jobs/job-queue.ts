@@ -1,4 +1,4 @@
-/** The queue that programs use: it checks what they give, lets workers wait, and leaves the jobs to a storage. */
+/** The public job queue. It validates arguments, manages waiting workers, and delegates the jobs to a storage. */
 import { type Duration, unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
@@ -24,13 +24,13 @@ import { WaitingWorkers } from './waiting-workers.ts'
 
 /** Options of `new JobQueue()`. */
 export interface JobQueueOptions {
-  /** Where the jobs are; in this process's memory by default. A storage belongs to one queue. */
+  /** Where the jobs are stored; in this process's memory by default. A storage belongs to one queue. */
   readonly storage?: JobStorage | undefined
 }
 
 /** Options of `queue.reserve`. */
 export interface ReserveOptions {
-  /** How long to wait for a job; for ever by default, and not at all with 0. */
+  /** How long to wait for a job. By default there is no limit; with 0, the call does not wait. */
   readonly timeout?: Duration | undefined
   /** Ends the wait. A job that comes at the same moment is still returned. */
   readonly signal?: AbortSignal | undefined
@@ -38,13 +38,13 @@ export interface ReserveOptions {
 
 /** Options of `queue.release`. */
 export interface ReleaseOptions {
-  /** The job keeps its own by default. */
+  /** The job's new priority. By default the job keeps its current one. */
   readonly priority?: number | undefined
-  /** The job is not given out again before this time has passed; none by default. */
+  /** The job cannot be reserved again before this time has passed; no delay by default. */
   readonly delay?: Duration | undefined
   /**
-   * Gives the attempt back, so that the release does not count as a failure. By default this holds for a job that the
-   * handler of a task releases, which still sees it in `job.attempts`, and after the timeout of a stop.
+   * Refunds the attempt, so that the release does not count as a failure. The default is true after the timeout of a
+   * stop, and when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
    */
   readonly postpone?: boolean | undefined
 }
@@ -55,13 +55,13 @@ export interface StopOptions {
   readonly timeout?: Duration | undefined
 }
 
-/** What a task needs of its queue besides the public methods. */
+/** The internals of a queue that a task needs in addition to the public methods. */
 export interface QueueAccess {
   readonly held: HeldJobs
   readonly releases: ReleaseCounts
   /** Aborted when the queue begins to stop. */
   readonly draining: AbortSignal
-  /** When it settles, no claim is in flight for it, also after an abort. */
+  /** Settles only when no claim is in flight for this call, even after an abort. */
   readonly reserve: (topic: string, signal: AbortSignal) => Promise<Job | undefined>
   readonly touch: (job: Job) => Promise<void>
   readonly finish: (job: Job, outcome: Outcome) => Promise<void>
@@ -77,12 +77,12 @@ const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
-/** A storage holds one connection or file, which the end of any queue would close for the others. */
+/** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
 const storagesInUse = new WeakSet<JobStorage>()
 
 /**
- * Jobs that wait for workers: each is given to one worker at a time, and comes back if that does not finish it within its time to run (TTR).
- * Every failure is a {@link RingMQError}.
+ * A job queue. Each job is reserved by one worker at a time, and becomes ready again if the worker does not finish it
+ * within its time to run (TTR). Every failure is a {@link RingMQError}.
  *
  * @example
  * await using queue = await new JobQueue().start()
@@ -127,7 +127,12 @@ export class JobQueue {
     })
   }
 
-  /** Opens the storage. @returns the queue itself. @throws RingMQError  CLOSED: it was stopped; what the storage throws */
+  /**
+   * Opens the storage.
+   *
+   * @returns the queue itself
+   * @throws RingMQError  CLOSED if the queue was stopped; any error of the storage
+   */
   async start (): Promise<this> {
     this.#checkNotStopped()
     this.#started ??= this.#open()
@@ -141,12 +146,13 @@ export class JobQueue {
   }
 
   /**
-   * Reserves no more jobs: waiting calls of `reserve` return undefined. It waits until workers have finished their jobs
-   * and earlier calls have their responses; meanwhile workers can still put jobs. When the timeout is over, it aborts
-   * {@link cut}, gives the jobs of handlers back at no cost, and fails the remaining calls with `CLOSED`. Other jobs
-   * that are not released then come back after their TTR.
+   * Stops the queue. No more jobs are reserved, and waiting calls of `reserve` return undefined. The stop waits until
+   * workers have finished their jobs and earlier calls have their responses; meanwhile, workers can still put jobs.
+   * When the timeout expires, the stop aborts {@link cut}, releases the jobs of handlers without using up an attempt,
+   * and fails the remaining calls with `CLOSED`. Other unreleased jobs become ready again after their TTR.
    *
-   * Of several timeouts the earliest applies. Inside a handler of one of the queue's tasks it only begins the stop.
+   * If several calls give timeouts, the earliest applies. Inside a handler of one of the queue's tasks, the call only
+   * begins the stop.
    */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
@@ -159,12 +165,12 @@ export class JobQueue {
     await this.stop()
   }
 
-  /** Aborted when a stop has waited long enough for workers: those who still have a job should release it at once. */
+  /** Aborted when the timeout of a stop expires. Workers that still hold a job should release it at once. */
   get cut (): AbortSignal {
     return this.#cutting.signal
   }
 
-  /** Whether a job is still to be finished, as far as this queue knows: its time may be over. */
+  /** Whether this queue still considers the job reserved and unfinished. Its TTR may have expired nevertheless. */
   holds (job: Job): boolean {
     return this.#held.of(job) !== undefined
   }
@@ -198,9 +204,10 @@ export class JobQueue {
   }
 
   /**
-   * Waits for a job of these topics: the one with the smallest priority, then the oldest. It is the caller's until its TTR is over.
+   * Waits for a job of these topics and reserves it until its TTR expires. The job with the lowest priority value goes
+   * first, then the oldest.
    *
-   * @returns undefined if there is none in time, or the queue stops
+   * @returns the job, or undefined if the timeout expires or the queue stops
    *
    * @example const job = await queue.reserve(['emails', 'photos'], { timeout: '10s' })
    */
@@ -208,7 +215,11 @@ export class JobQueue {
     return (await this.reserveBatch(topics, 1, options))[0]
   }
 
-  /** Waits as {@link reserve}, and returns up to `count` jobs, at most 1,000, as soon as there are any. @returns none if there are none in time */
+  /**
+   * Waits like {@link reserve}, and returns up to `count` jobs (at most 1,000) as soon as any are ready.
+   *
+   * @returns an empty array if the timeout expires or the queue stops
+   */
   async reserveBatch (topics: string | readonly string[], count: number, options: ReserveOptions = {}): Promise<Job[]> {
     checkOptions(options, ['timeout', 'signal'])
     const names = checkedTopics(topics)
@@ -219,9 +230,9 @@ export class JobQueue {
   }
 
   /**
-   * Deletes a job: one that was reserved, or by its id one that this queue holds or that is not reserved.
+   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved.
    *
-   * @throws RingMQError  NOT_RESERVED: its TTR was over, so that another worker may have it; NOT_FOUND
+   * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */
   async delete (job: Job | number): Promise<void> {
     if (typeof job !== 'number') return await this.#finish(job, deleted)
@@ -231,7 +242,11 @@ export class JobQueue {
     })
   }
 
-  /** Deletes up to 10,000 reserved jobs at once. @returns those that others may have by now, as their TTR was over: none, as a rule */
+  /**
+   * Deletes up to 10,000 reserved jobs at once.
+   *
+   * @returns the jobs that were not deleted because their TTR had expired; usually none
+   */
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
     if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
       throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
@@ -242,7 +257,7 @@ export class JobQueue {
   }
 
   /**
-   * Gives a reserved job back, to be done later or by somebody else.
+   * Returns a reserved job to the queue, to be done later or by another worker.
    *
    * @throws RingMQError  NOT_RESERVED
    *
@@ -265,7 +280,7 @@ export class JobQueue {
     await this.#finish(job, { to: 'buried', priority: checkedPriority(options.priority) })
   }
 
-  /** Gives a reserved job its whole TTR again. @throws RingMQError  NOT_RESERVED */
+  /** Restarts the TTR of a reserved job. @throws RingMQError  NOT_RESERVED */
   async touch (job: Job): Promise<void> {
     checkJob(job)
     const before = this.#held.of(job)
@@ -280,7 +295,7 @@ export class JobQueue {
     this.#workers.wake()
   }
 
-  /** Makes up to `count` buried jobs of a topic ready, the oldest first. @returns how many */
+  /** Makes up to `count` buried jobs of a topic ready, oldest first. @returns the number of kicked jobs */
   async kickBuried (topic: string, count: number): Promise<number> {
     checkedTopic(topic)
     checkedCount('count', count, batchJobsMax)
@@ -293,7 +308,7 @@ export class JobQueue {
     })
   }
 
-  /** As many as the storage shows at once. */
+  /** Kicks as many jobs as the storage returns in one call. */
   async #kickSome (topic: string, count: number): Promise<number> {
     const jobs = await this.#storage.first(topic, 'buried', count)
     const kicked = await Promise.all(jobs.map(job => this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
@@ -315,7 +330,7 @@ export class JobQueue {
   }
 
   /**
-   * Returns the job of a topic that would leave this state first; undefined if none is in it.
+   * Returns the job of a topic that would leave this state first, or undefined if no job is in the state.
    *
    * @example const job = await queue.peekNext('emails', 'buried')
    */
@@ -341,7 +356,7 @@ export class JobQueue {
     })
   }
 
-  /** Returns the same for every topic that has jobs. */
+  /** Returns the counts of {@link stats} for every topic that has jobs. */
   async allStats (): Promise<Map<string, JobCounts>> {
     return await this.#call(async () => {
       await this.#storage.sweep([...(await this.#storage.counts()).keys()])
@@ -368,7 +383,7 @@ export class JobQueue {
     return await this.#call(async () => await this.#store(job, outcome))
   }
 
-  /** Ends a reservation in the storage. @returns false: it was over already */
+  /** Ends a reservation in the storage. Returns false if it had already ended. */
   async #store (job: Job, outcome: Outcome): Promise<boolean> {
     const hold = this.#held.of(job)
     if (hold !== undefined) hold.outcome = outcome
@@ -379,7 +394,7 @@ export class JobQueue {
     return isDone
   }
 
-  /** Returns a job that has no worker any more. If that fails, the job comes back after its TTR. */
+  /** Releases a job that has no worker any more. If that fails, the job becomes ready again after its TTR. */
   #releaseJob (job: Job, outcome = givenBack): void {
     this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
   }
@@ -427,7 +442,7 @@ export class JobQueue {
       throw error
     }
     this.#isStarted = true
-    // A stop has not waited for this.
+    // The queue was stopped while the storage was opening, and the stop did not wait.
     if (this.#isClosed) await this.#closeStorage()
   }
 
@@ -452,12 +467,13 @@ export class JobQueue {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue stops'))
     if (!this.#held.isIdle) {
       await within(reactMsMax, this.#held.idle())
-      // A job that was reserved by hand keeps its reservation: its worker may go on, also in another process.
+      // A job that was reserved without a task stays reserved, because its worker may continue, even in another
+      // process.
       for (const { job, hasHandler, outcome } of this.#held.all()) {
         if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
       }
     }
-    // A claim that is still in flight may bring jobs, which are given back, too.
+    // A claim that is still in flight may return jobs, which are released too.
     await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
     this.#isClosed = true
     for (const { job } of this.#held.all()) this.#held.drop(job)

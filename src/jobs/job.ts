@@ -1,7 +1,10 @@
 import type { StoredJob } from './storage.ts'
 
-/** A reserved job. It is plain data: whoever has it may delete, release, bury and touch the job, also in another process. */
+/**
+ * A reserved job. It is plain data, so any code that has it can delete, release, bury or touch the job, even in another
+ * process.
+ */
 export interface Job extends StoredJob {
-  /** Names the reservation. */
+  /** Identifies the reservation. */
   readonly token: string
 }

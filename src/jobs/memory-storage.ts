@@ -1,4 +1,4 @@
-/** Jobs in this process's memory: the quickest storage, for one process. They end with it. */
+/** Stores jobs in the memory of one process. */
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Size } from '../client/arguments.ts'
 import { RingMQError } from '../client/errors/error.ts'
@@ -19,13 +19,15 @@ import {
 
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {
-  /** Bodies and what the jobs themselves take; 256 MiB by default. More jobs are refused with `QUEUE_FULL`. */
+  /**
+   * The memory limit for bodies and per-job overhead; 256 MiB by default. Further jobs are rejected with `QUEUE_FULL`.
+   */
   readonly bytesMax?: Size | undefined
-  /** For tests that move the time; the machine's clock by default. */
+  /** A clock for tests that control time; the system clock by default. */
   readonly clock?: Clock | undefined
 }
 
-/** Each job is in exactly one heap of its topic: that of its state. */
+/** A stored job. It is in exactly one heap of its topic, the one for its state. */
 interface Row {
   readonly id: number
   readonly topic: Topic
@@ -35,10 +37,12 @@ interface Row {
   priority: number
   attempts: number
   crashes: number
-  /** Of the reservation; undefined in every other state. */
+  /** The token of the reservation, or undefined in every other state. */
   token: string | undefined
   state: JobState
-  /** What the heap sorts by: the priority of ready jobs, the deadline of delayed and reserved ones, 0 for buried ones. */
+  /**
+   * The heap's sort key: the priority of a ready job, the deadline of a delayed or reserved job, 0 for a buried job.
+   */
   rank: number
   place: number
 }
@@ -50,11 +54,13 @@ interface Topic {
 }
 
 const defaultBytesMax = 256 * 1024 ** 2
-/** Of a job without its body: measured, rounded up. */
+/** The memory of a job without its body, measured and rounded up. */
 const rowBytes = 300
 const uniqueIdBytes = 100
 
-/** Jobs in the memory of this process: the quickest storage, for one process. They end with it. */
+/**
+ * Stores jobs in the memory of this process. It is the fastest storage, but its jobs are lost when the process exits.
+ */
 export class MemoryStorage implements JobStorage {
   readonly isShared = false
   readonly #rows = new Map<number, Row>()

@@ -6,20 +6,20 @@ import { systemClock } from '../base/clock.ts'
 import { startDeadline } from '../client/deadlines.ts'
 import { RingMQError } from '../client/errors/error.ts'
 
-/** Text is given as bytes, so that no character set and no mode of the server can change it. */
+/** Text is passed as bytes, so that no character set or SQL mode of the server can change it. */
 export type Value = number | Buffer | null | readonly Value[]
 export type Row = Readonly<Record<string, unknown>>
 export interface Result {
-  /** The first one that the statement gave out. */
+  /** The first id that the statement generated. */
   readonly insertId: number
-  /** Also counts rows that were found and had these values already. */
+  /** Includes matched rows that already had the new values. */
   readonly affectedRows: number
 }
 
 export interface Session {
   rows(sql: string, values?: readonly Value[]): Promise<Row[]>
   run(sql: string, values?: readonly Value[]): Promise<Result>
-  /** The same for values of many megabytes. They are sent as they are, and not as text of twice the size. */
+  /** Like `run`, for values of many megabytes. They are sent in binary, not as text of twice the size. */
   runLarge(sql: string, values: readonly Value[]): Promise<Result>
 }
 
@@ -32,7 +32,9 @@ export interface ConnectionOptions {
 
 type Done = (error: Error | null, result?: unknown) => void
 
-/** What is used of mysql2, which users install themselves: its types must not be needed to use the other storages. */
+/**
+ * The part of mysql2 that this module uses. Users install mysql2 themselves, so other storages must not need its types.
+ */
 interface Driver {
   readonly stream: { destroy(): void, unref(): void }
   on(event: 'error', listener: (error: Error) => void): void
@@ -55,7 +57,9 @@ const settings = [
   'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
   'SET SESSION autocommit = 1, innodb_lock_wait_timeout = 2, lock_wait_timeout = 1, wait_timeout = 60'
 ]
-/** This side gives up an idle connection first, so that no call meets one that just ends. */
+/**
+ * The client closes an idle connection before the server does, so that no call uses a connection that is just closing.
+ */
 const idleMsMax = 30_000
 
 export class MySQLConnection implements Session {
@@ -95,7 +99,7 @@ export class MySQLConnection implements Session {
     return await this.#step(done => this.#driver.execute(sql, values, done)) as Result
   }
 
-  /** Says goodbye on an idle connection. A server that hangs does not respond, and must not keep this process alive. */
+  /** Closes an idle connection gracefully. A hung server does not respond, and must not keep this process alive. */
   end (): void {
     if (!this.isOpen) return
     this.#problem = new RingMQError('CLOSED', 'the connection to the database was closed')

@@ -1,6 +1,7 @@
 /**
- * Connections to MySQL or MariaDB. Work that certainly had no effect is done again for a while: after a deadlock, or when a connection was lost
- * before its commit. When the answer to a commit is lost, nobody knows, and the caller is told.
+ * A pool of connections to MySQL or MariaDB. Work that certainly had no effect is retried for a while, such as after a
+ * deadlock or when the connection was lost before the commit. If the response to a commit is lost, the outcome is
+ * unknown and the caller gets an error.
  */
 import { type InTime, isRetriable, retrying } from '../client/deadlines.ts'
 import { RingMQError } from '../client/errors/error.ts'
@@ -16,25 +17,25 @@ import {
   type Value
 } from './mysql-connection.ts'
 
-/** The server takes no writes, as after a change of the primary. */
+/** The errors of a read-only server, such as after a failover. */
 const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
-/** The server has refused the statement, which had no effect and may succeed later. */
+/** The errors with which the server rejects a statement that had no effect and may succeed later. */
 const rejectionCodes: ReadonlySet<number> = new Set([
   1205,
-  1213, // a lock that another transaction had for too long, a deadlock
-  1062, // another program has put a job with the same unique id at this moment
+  1213, // lock wait timeout, deadlock
+  1062, // another program has just put a job with the same unique id
   ...readOnlyErrors
 ])
 const passingErrors: ReadonlySet<number> = new Set([
   1040,
   1203,
-  1226, // too many connections, in all or of this user
+  1226, // too many connections, in total or for this user
   1053,
   1927,
-  4031, // the server stops, or ends this connection
+  4031, // the server is shutting down, or is closing this connection
   ...rejectionCodes
 ])
-/** The disk, and the space that tables may take. */
+/** The errors for a full disk and a full table. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
 
 type Work<T> = (session: Session, onCommit: () => void) => Promise<T>
@@ -51,7 +52,7 @@ export class MySQLDatabase {
     this.#options = options
   }
 
-  /** @throws RingMQError  it cannot be reached now, or is too old */
+  /** @throws RingMQError  if the database is unreachable or too old */
   async open (): Promise<void> {
     this.#mysql2 = await loadMySQL2()
     try {
@@ -89,12 +90,12 @@ export class MySQLDatabase {
     })
   }
 
-  /** The same with a single attempt. */
+  /** Like {@link run}, without retries. */
   async runOnce (sql: string): Promise<Result> {
     return await this.#request(async session => await session.run(sql), 0)
   }
 
-  /** Commits what the work does, or does it again from the beginning: it must have no other effects. */
+  /** Runs `work` in a transaction. It may be retried from the beginning, so it must have no other side effects. */
   async transact<T> (work: (session: Session) => Promise<T>): Promise<T> {
     return await this.#request(async (session, onCommit) => {
       await session.run('START TRANSACTION')
@@ -105,7 +106,7 @@ export class MySQLDatabase {
     })
   }
 
-  /** @param work  calls `onCommit` before it sends what cannot be taken back */
+  /** @param work  must call `onCommit` before it sends a statement that cannot be rolled back */
   async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
     let isUndone = true
     return await retrying(retryMs, async inTime => {
@@ -122,7 +123,7 @@ export class MySQLDatabase {
     }, error => isUndone && isRetriable(error))
   }
 
-  /** A connection is not used again after an error: the server ends whatever had begun on it. */
+  /** Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction. */
   async #try<T> (work: (session: Session) => Promise<T>, inTime: InTime): Promise<T> {
     if (this.#mysql2 === undefined) throw closedError()
     const idle = this.#takeIdle()
@@ -154,7 +155,7 @@ export class MySQLDatabase {
 
 const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connections to the database were closed')
 
-/** Errors of the server have a number above 0, those of the connection a code only. */
+/** Server errors have a positive number, while connection errors have only a code. */
 const errnoOf = (error: unknown): number => (error as { errno?: number }).errno ?? 0
 
 function isPassing (error: unknown): boolean {

@@ -1,8 +1,9 @@
 /**
- * Jobs in MySQL or MariaDB, for programs on any machine.
+ * Stores jobs in MySQL or MariaDB, for programs on any machine.
  *
- * `sort_key` is what a job is sorted by in its state: the priority of ready jobs, the deadline of delayed and reserved ones, 0 for buried ones. So one
- * index gives claims, sweeps and peeks their order. A claim needs it: a locking read that sorts by itself locks all ready jobs, and others find none.
+ * `sort_key` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved
+ * job, and 0 for a buried job, so one index serves claims, sweeps and peeks. Claims depend on that index: a locking
+ * read that has to sort locks all ready jobs, and other workers then find none.
  */
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
@@ -29,11 +30,11 @@ import {
 export interface MySQLStorageOptions {
   /** `mysql://USER[:PASSWORD]@HOST[:PORT]/DATABASE` */
   readonly url: string
-  /** The names of all tables begin with it; `ringmq` by default. Programs with the same one share their jobs. */
+  /** The prefix of all table names; `ringmq` by default. Programs with the same prefix share their jobs. */
   readonly prefix?: string | undefined
-  /** How many connections are open at once; 10 by default. */
+  /** The maximum number of open connections; 10 by default. */
   readonly connectionLimit?: number | undefined
-  /** TLS, as the option `ssl` of mysql2 takes it, such as `{ ca }`. */
+  /** TLS settings in the format of mysql2's `ssl` option, such as `{ ca }`. */
   readonly ssl?: object | undefined
   /** How long a call waits for a response, and tries again, before it fails with `UNAVAILABLE`; `'10s'` by default. */
   readonly timeout?: Duration | undefined
@@ -41,22 +42,24 @@ export interface MySQLStorageOptions {
 
 const defaultConnections = 10
 const isTimed = "state IN ('delayed', 'reserved')"
-/** Other workers may take the jobs of several topics between the look at them and the claim. */
+/** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
 const claimTriesMax = 5
-/** A clock that is put back by less than this is not noticed: jobs may be late by as much. */
+/** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
 const clockStepMs = 10_000
 const clampJobsMax = 10_000
-/** Of jobs that share a statement, in which each byte takes two characters. */
+/** Limits the total size of the jobs in one statement, in which each byte takes two characters. */
 const statementBytesMax = 2 ** 20
-/** What a job takes besides its body and its topic. */
+/** The size of a job without its body and its topic. */
 const rowBytes = 300
-/** By default MariaDB takes no value of 16 MiB together with anything else. */
+/**
+ * Larger bodies are stored in two parts, because MariaDB's default packet limit cannot hold 16 MiB plus a statement.
+ */
 const bodyPartBytesMax = 8 * 2 ** 20
-/** Every server takes a packet with a body of this size. */
+/** Every server accepts a packet with a body of this size. */
 const smallBodyBytesMax = 64 * 2 ** 10
-/** What the packet of a large body holds besides it. */
+/** The bytes that the packet of a large body needs in addition to the body. */
 const packetOverheadBytes = 2048
-/** How many of them share a transaction. */
+/** The maximum number of `put` calls that share a transaction. */
 const putCallsMax = 10_000
 
 /** A call of `put` that shares its transaction with others. */
@@ -66,7 +69,7 @@ interface Put {
   readonly reject: (error: unknown) => void
 }
 
-/** Jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. */
+/** Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true
   readonly #database: MySQLDatabase
@@ -125,7 +128,7 @@ export class MySQLStorage implements JobStorage {
     }
     return await this.#rounds.run('put', async () =>
       await new Promise((resolve, reject) => {
-        // The round begins all its puts before the statement is made.
+        // The round starts all its puts synchronously, so the microtask sees all of them.
         if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
       }))
   }
@@ -162,7 +165,7 @@ export class MySQLStorage implements JobStorage {
         : delayMs > 0
         ? ['delayed', `${now} + ?`, delayMs]
         : ['ready', 'COALESCE(?, priority)', priority]
-      // MySQL sets one column after the other: those that depend on the old state come before it.
+      // MySQL assigns columns from left to right, so those that depend on the old state must come before `state`.
       const { affectedRows } = await this.#database.run(
         `
         UPDATE ${this.#jobs} SET ${this.#setCrashes("IF(state = 'buried', 0, crashes)")}
@@ -232,12 +235,12 @@ export class MySQLStorage implements JobStorage {
     return counts
   }
 
-  /** An assignment for the beginning of a `SET`; none while the table lacks the column. */
+  /** Returns an assignment for the start of a `SET` clause, or '' while the table lacks the column. */
   #setCrashes (value: string): string {
     return this.#tables.has('crashes') ? `crashes = ${value},` : ''
   }
 
-  /** Stores puts in one transaction. If that is refused for good, it halves them until the put at fault is alone. */
+  /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */
   async #putAll (puts: readonly Put[]): Promise<void> {
     try {
       const ids = await this.#insert(puts.flatMap(({ jobs }) => jobs))
@@ -258,7 +261,7 @@ export class MySQLStorage implements JobStorage {
       return [(await this.#database.run(...this.#insertion(jobs))).insertId]
     }
     return await this.#database.transact(async session => {
-      // The ids of one statement have this distance, which is above 1 where several servers take writes.
+      // The ids of one statement are `step` apart, which is more than 1 if several servers accept writes.
       const [row] = await session.rows('SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet')
       const packetBytesMax = Number(row!['packet'])
       checkBodies(jobs, packetBytesMax)
@@ -320,7 +323,7 @@ export class MySQLStorage implements JobStorage {
     ]
   }
 
-  /** How many of the next jobs each topic has. */
+  /** Returns how many of the next `count` jobs belong to each topic. */
   async #shares (
     topics: readonly string[],
     count: number
@@ -356,7 +359,7 @@ export class MySQLStorage implements JobStorage {
       ids.push(...rows.map(row => Number(row['id'])))
     }
     if (ids.length === 0) return []
-    // The index only says where to look: what counts is the row, which is locked from here on.
+    // The index only yields candidates. The rows are authoritative, so check them again and lock them.
     const rows = await session.rows(
       `SELECT * FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state = 'ready' FOR UPDATE`,
       [ids]
@@ -395,7 +398,10 @@ export class MySQLStorage implements JobStorage {
     }
   }
 
-  /** If the clock was put back, nothing waits longer than its delay or its TTR from now on. Several programs may do this at once. */
+  /**
+   * Records the clock. If it was set back, deadlines are first clamped so that no job waits longer than its delay or
+   * TTR from now. Several programs may do this at once.
+   */
   async #setClock (times: { readonly now: number, readonly clock: number }): Promise<void> {
     if (times.now < times.clock) {
       const clamp = async (): Promise<number> =>
@@ -467,7 +473,7 @@ function checkBodies (jobs: readonly NewJob[], packetBytesMax: number): void {
   throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for ${limit}`)
 }
 
-/** Jobs that go into one statement each time. A large body is alone, and a job with a unique id. */
+/** Groups jobs into statements. A job with a large body or a unique id gets a statement of its own. */
 function statementsOf (jobs: readonly NewJob[], bytesMax: number): NewJob[][] {
   const groups: NewJob[][] = []
   let bytes = Infinity

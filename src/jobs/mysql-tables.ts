@@ -8,7 +8,7 @@ import type { MySQLDatabase } from './mysql-database.ts'
 /** The database's clock, in milliseconds since 1970, whatever the time zone is. */
 export const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
 
-/** It grows only with a change that older versions must not meet. */
+/** The schema version. It is incremented only for changes that older versions of the library cannot work with. */
 const version = 1
 
 const additions = {
@@ -35,9 +35,10 @@ export class MySQLTables {
   }
 
   /**
-   * A column that cannot be added, for lack of rights or during a backup, is a warning: the program has worked without.
+   * Creates or upgrades the tables. If a column cannot be added, for lack of privileges or during a backup, it only
+   * warns, because the program has worked without that column so far.
    *
-   * @throws RingMQError  STORAGE_FAILED: a newer version has made the tables
+   * @throws RingMQError  STORAGE_FAILED if a newer version has created the tables
    */
   async prepare (): Promise<void> {
     if ((await this.#version() ?? await this.#create()) > version) {
@@ -54,7 +55,9 @@ export class MySQLTables {
     return this.#columns.has(column)
   }
 
-  /** @throws RingMQError  the column is missing and cannot be added now; the message has the statement that adds it */
+  /**
+   * @throws RingMQError  if the column is missing and cannot be added now; the message has the statement that adds it
+   */
   async add (column: AddedColumn): Promise<void> {
     if (!this.has(column)) await this.#readColumns()
     if (this.has(column)) return
@@ -72,7 +75,7 @@ export class MySQLTables {
     this.#columns = new Set(rows.map(row => String(row['Field'])))
   }
 
-  /** @returns undefined: there are no tables, or another program has only begun to create them */
+  /** @returns undefined if there are no tables, or another program has only begun to create them */
   async #version (): Promise<number | undefined> {
     try {
       const [row] = await this.#database.rows(`SELECT version FROM ${this.about}`)
@@ -83,7 +86,7 @@ export class MySQLTables {
     }
   }
 
-  /** The row with the version comes last: a program that finds it finds everything. */
+  /** Inserts the version row last, so that a program that finds this row also finds all tables. */
   async #create (): Promise<number> {
     await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.jobs} (
       id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,

@@ -13,7 +13,7 @@ import { sleep } from '../client/timers.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
 import { keyNames, scripts } from './redis-scripts.ts'
 
-/** What is used of ioredis, which users install themselves: its types must not be needed to use the others. */
+/** The part of ioredis that is used. Users install ioredis themselves, so other storages must not need its types. */
 export interface Commands {
   info(section: string): Promise<string>
   incrby(key: string, count: number): Promise<number>
@@ -30,13 +30,13 @@ interface NodeAddress {
 }
 interface Client extends Commands {
   readonly status: string
-  /** A cluster has none. */
+  /** Undefined for a cluster client. */
   readonly stream?: { readonly writable: boolean }
   connect(): Promise<void>
   disconnect(): void
   on(event: 'error' | 'node error' | 'close', listener: (error: Error) => void): void
   defineCommand(name: string, definition: { readonly lua: string, readonly numberOfKeys: number }): void
-  /** Only a cluster has it. */
+  /** Only a cluster client has this method. */
   nodes?(): Array<{ readonly options: NodeAddress }>
 }
 interface IORedis {
@@ -56,14 +56,14 @@ interface Request {
   readonly reject: (error: RingMQError) => void
 }
 
-/** Below the time after which load balancers and NATs drop an idle connection without a word. */
+/** Shorter than the time after which load balancers and NATs silently drop an idle connection. */
 const keepAliveMs = 30_000
 
 export class RedisConnection {
   readonly #options: RedisConnectionOptions
   readonly #ioredis: IORedis
   readonly #closing = new AbortController()
-  /** It may still be connecting. */
+  /** The current client, which may still be connecting. */
   #client: Client | undefined
   #isReady = false
   #isReconnecting = false
@@ -103,7 +103,7 @@ export class RedisConnection {
   /** Sends one command. @throws RingMQError  UNAVAILABLE, QUEUE_FULL, STORAGE_FAILED, CLOSED */
   async run<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     if (this.#closing.signal.aborted) throw closedError()
-    // The event of a connection that has ended comes later. A request that is not sent yet can wait for the next one.
+    // The `close` event of an ended connection arrives later. Dropping it now lets this request wait for the next one.
     if (this.#isReady && !isWritable(this.#client!)) this.#drop(this.#ended())
     const { timeoutMs } = this.#options
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -126,7 +126,7 @@ export class RedisConnection {
     const cancel = startDeadline(systemClock.monotonicMs() + timeoutMs, () => {
       const error = failure(new Error(`no response within ${timeoutMs} ms`), this.#problem)
       request.reject(error)
-      // A request that has spent its time waiting for this connection is no evidence against it.
+      // Keep the connection if the request spent most of its time waiting to be sent: the server may not be at fault.
       if (systemClock.monotonicMs() - sentMs > timeoutMs / 2) this.#drop(error)
     })
     try {
@@ -148,7 +148,7 @@ export class RedisConnection {
     this.#isReconnecting = true
     for (let failures = 1; this.#unsent.size > 0; failures++) {
       try {
-        // Half of the time, so that a request can outlast an attempt that meets silence.
+        // Every other attempt gets half of the timeout, so that a request can outlast an attempt that gets no response.
         await this.#connect(failures % 2 === 1 ? this.#options.timeoutMs / 2 : this.#options.timeoutMs)
       } catch (error) {
         if (!(error as RingMQError).canRetry) {
@@ -172,7 +172,7 @@ export class RedisConnection {
       client.on('node error', note)
       client.on('error', error => {
         note(error)
-        // When the server refuses to select the database, ioredis goes on in database 0.
+        // Fail on any error: if the server rejects the `SELECT`, ioredis would continue in database 0.
         fail(this.#problem)
       })
       client.on('close', () => {
@@ -213,13 +213,13 @@ export class RedisConnection {
     return new Cluster([...this.#nodes, url], {
       lazyConnect: true,
       clusterRetryStrategy: null,
-      // Otherwise it sends a command again whose response was lost.
+      // Otherwise ioredis resends a command whose response was lost.
       retryDelayOnFailover: 0,
-      // A silent node must leave time to ask the others.
+      // An unresponsive node must leave time to try the others.
       slotsRefreshTimeout: connectTimeout / 4,
       // A certificate names the host, not its address.
       ...hasTls ? { dnsLookup: (host: string, done: (error: null, host: string) => void) => done(null, host) } : {},
-      // The URL counts for its own node only, and its scheme not at all.
+      // The URL's credentials apply only to its own node, and ioredis ignores its scheme.
       redisOptions: {
         ...options,
         ...hasTls ? { tls: {} } : {},
@@ -247,7 +247,9 @@ const isWritable = ({ status, stream }: Client): boolean => status === 'ready' &
 
 const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connection to Redis was closed')
 
-/** Redis begins its errors with a word for their kind. All others come from the connection. */
+/**
+ * Converts an error. Replies from Redis begin with a word for their kind; all other errors come from the connection.
+ */
 function failure (error: unknown, problem?: Error): RingMQError {
   if (error instanceof RingMQError) return error
   const isReply = (error as Error).name === 'ReplyError'

@@ -1,5 +1,5 @@
 /**
- * Every change of jobs in Redis is one of these scripts, which Redis runs alone and by its own clock.
+ * Every change to jobs in Redis is one of these scripts, which Redis runs atomically and with its own clock.
  *
  * A topic's keys share its name as hash tag, so that a Redis Cluster keeps them together:
  *
@@ -7,12 +7,13 @@
  *   PREFIX:{topic:NAME}:ready                 sorted set of ids by priority
  *                      :delayed, :reserved    sorted sets of ids by deadline, in milliseconds since 1970
  *                      :buried                sorted set of ids
- *                      :jobs, :bodies         hashes by id: what is known of a job, and its body
+ *                      :jobs, :bodies         hashes by id: a job's metadata, and its body
  *                      :clock                 the latest time at which a job was changed
- *                      :unique                hash of ids by the jobs' own unique ids
+ *                      :unique                hash from `uniqueId` to id
  * ```
  *
- * An id has 16 digits here, as Redis sorts those with equal scores by text. A job is in exactly one of the sorted sets.
+ * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
+ * sorted sets.
  */
 import { sweepJobsMax } from './storage.ts'
 
@@ -48,11 +49,11 @@ local function isHeld (id, job, token)
 end
 `
 
-/** Only jobs that are put need memory: all else goes on when that is full. */
+/** Only `put` is rejected when Redis is out of memory. All other scripts keep working. */
 const script = (body: string, flags = ' flags=allow-oom'): string => `#!lua${flags}\n${common}\n${body}`
 
 export const scripts = {
-  /** For each job: id, priority, delay, TTR, body, unique id or nothing. Returns their ids. */
+  /** Takes for each job: id, priority, delay, TTR, body, unique id or ''. Returns the jobs' ids. */
   put: script(
     `
 local ids = {}
@@ -78,7 +79,7 @@ return ids
     ''
   ),
 
-  /** Count, token. Returns for each job: id, priority, TTR, attempts, crashes, body. */
+  /** Takes count and token. Returns for each job: id, priority, TTR, attempts, crashes, body. */
   claim: script(`
 local found = {}
 for _, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
@@ -90,7 +91,7 @@ end
 return found
 `),
 
-  /** Id, token or nothing, new state, delay, priority or nothing, attempts to give back. Returns 1 if it is done. */
+  /** Takes id, token or '', new state, delay, priority or '', and the attempts to refund. Returns 1 on success. */
   finish: script(`
 local id, token, state, delay, priority = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5]
 local job = load(id)
@@ -110,7 +111,7 @@ move(id, job, delay > 0 and 'delayed' or state, delay)
 return 1
 `),
 
-  /** Id, token. Returns 1 if it is done. */
+  /** Takes id and token. Returns 1 on success. */
   extend: script(`
 local job = load(ARGV[1])
 if not job or not isHeld(ARGV[1], job, ARGV[2]) then return 0 end
@@ -118,7 +119,7 @@ move(ARGV[1], job, 'reserved', job.ttr, job.token)
 return 1
 `),
 
-  /** Returns milliseconds until there is more to do, -1 for never. */
+  /** Returns the milliseconds until the next deadline, or -1 if there is none. */
   sweep: script(`
 local timed = { keys.delayed, keys.reserved }
 -- The clock was put back: from now on nothing waits longer than its delay or its TTR.
@@ -145,7 +146,7 @@ end
 return next
 `),
 
-  /** Ids. Returns for each job that is there: id, priority, TTR, attempts, crashes, body, state, milliseconds left. */
+  /** Takes ids. Returns for each existing job: id, priority, TTR, attempts, crashes, body, state, milliseconds left. */
   see: script(
     `
 local found = {}

@@ -1,4 +1,7 @@
-/** Jobs in Redis, for programs on any machine. Each change is one script (`redis-scripts.ts`), so that no two workers can get the same job. */
+/**
+ * Stores jobs in Redis, for programs on any machine. Each change is one script (`redis-scripts.ts`), so that no two
+ * workers can get the same job.
+ */
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from './arguments.ts'
@@ -21,9 +24,9 @@ import {
 export interface RedisStorageOptions {
   /** `redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`, or `rediss://…` for TLS. */
   readonly url: string
-  /** All keys begin with it; `ringmq` by default. Programs with the same one share their jobs. */
+  /** The prefix of all keys; `ringmq` by default. Programs with the same prefix share their jobs. */
   readonly prefix?: string | undefined
-  /** The URL is that of one node of a Redis Cluster. */
+  /** Whether the URL refers to a node of a Redis Cluster. */
   readonly isCluster?: boolean | undefined
   /** How long a request waits for a connection and a response before it fails; `'10s'` by default. */
   readonly timeout?: Duration | undefined
@@ -31,12 +34,12 @@ export interface RedisStorageOptions {
 
 type Argument = string | number | Buffer
 
-/** Others may take the jobs of several topics between the look at them and the claim. */
+/** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
 const claimTriesMax = 5
 const versionMin = 7
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 
-/** Jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. */
+/** Stores jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. */
 export class RedisStorage implements JobStorage {
   readonly isShared = true
   readonly #options: RedisConnectionOptions
@@ -134,7 +137,7 @@ export class RedisStorage implements JobStorage {
     return Math.min(Infinity, ...waits.filter(ms => ms >= 0))
   }
 
-  /** Looks in every topic, as only they know their jobs. */
+  /** Searches every topic, because there is no index of ids across topics. */
   async find (id: number): Promise<SeenJob | undefined> {
     const topics = await this.#topics()
     const isThere = await Promise.all(
@@ -166,7 +169,7 @@ export class RedisStorage implements JobStorage {
     return `${this.#prefix}:topics`
   }
 
-  /** The tag is never empty, and ends at the same place for all keys of a topic, whatever its name is. */
+  /** The hash tag is never empty, and ends at the same place for all keys of a topic, whatever the topic's name is. */
   #key (topic: string, name: typeof keyNames[number]): string {
     return `${this.#prefix}:{topic:${topic}}:${name}`
   }
@@ -184,7 +187,10 @@ export class RedisStorage implements JobStorage {
     return Object.fromEntries(counts) as Record<JobState, number>
   }
 
-  /** Takes an empty topic out of the list. Somebody may put a job there just now, so it looks again afterwards. */
+  /**
+   * Removes an empty topic from the topic set. Another client may put a job concurrently, so it checks again
+   * afterwards.
+   */
   async #forget (topic: string): Promise<void> {
     await this.#request(async client => await client.srem(this.#topicsKey, topic))
     if (Object.values(await this.#countsOf(topic)).every(count => count === 0)) return
@@ -195,7 +201,7 @@ export class RedisStorage implements JobStorage {
     return rows(await this.#run('claim', topic, [count, token]), 6).map(row => stored(topic, row))
   }
 
-  /** How many of the next jobs each topic has. */
+  /** Returns how many of the next `count` jobs belong to each topic. */
   async #shares (
     topics: readonly string[],
     count: number
@@ -225,7 +231,7 @@ export class RedisStorage implements JobStorage {
 
   async #run (name: keyof typeof scripts, topic: string, words: readonly Argument[]): Promise<unknown> {
     const keys = keyNames.map(name => this.#key(topic, name))
-    // ioredis makes a method of each script, and one that returns bytes as they are.
+    // ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes.
     return await this.#request(async client =>
       await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[
         `${name}Buffer`

@@ -1,12 +1,14 @@
 /**
- * Counts how often handlers have released each job by themselves. The storage gives those attempts back, because they
- * are no failures. But a handler may decide by `job.attempts` how long to wait and when to give up, so its task adds
- * them again.
+ * Counts how often handlers have released each job themselves. The storage refunds those attempts, because they are not
+ * failures. But a handler may use `job.attempts` to decide how long to wait and when to give up, so its task adds them
+ * again.
  */
 const jobsMax = 100_000
 
 export class ReleaseCounts {
-  /** By the job's id, the least recently released first. Jobs that other processes finish stay until it is full. */
+  /**
+   * The counts by job id, least recently released first. Jobs that other processes finish stay until they are evicted.
+   */
   readonly #counts = new Map<number, number>()
 
   of (id: number): number {

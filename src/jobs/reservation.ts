@@ -11,7 +11,7 @@ import type { QueueAccess } from './job-queue.ts'
 import { reactMsMax } from './stopping.ts'
 import type { Outcome } from './storage.ts'
 
-/** A third, so that there is time to try again when a touch gets no response. */
+/** The job is touched after a third of its TTR, which leaves time to retry a touch that gets no response. */
 const touchFraction = 1 / 3
 const nothing = (): void => {}
 
@@ -42,25 +42,27 @@ export class Reservation {
     this.#renew(systemClock.monotonicMs())
   }
 
-  /** Aborted when the handler should end: its time is over, the job is lost, or the timeout of a stop is over. */
+  /** Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. */
   get signal (): AbortSignal {
     return this.#aborting.signal
   }
 
-  /** Whether a stop has ended the handler, which then is not to blame for what it throws. */
+  /**
+   * Whether a stop has interrupted the handler, in which case an error from the handler does not count as a failure.
+   */
   get isCut (): boolean {
     return this.#isCut
   }
 
-  /** Whether the handler was abandoned because it went on after its timeout. */
+  /** Whether the handler was abandoned because it kept running after its timeout. */
   get hasHung (): boolean {
     return this.#hasHung
   }
 
   /**
-   * Runs the handler. It rejects without waiting for the handler when others may get the job.
+   * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
    *
-   * @param msMax  after so long the handler is told to end, and the job is no longer touched
+   * @param msMax  after this time, the handler's signal is aborted and the job is no longer touched
    */
   async run (handler: () => unknown, msMax: number): Promise<void> {
     this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
@@ -77,10 +79,10 @@ export class Reservation {
   }
 
   /**
-   * Stores the outcome, unless the handler has chosen another one. During an outage it tries again for as long as the
-   * job is reserved, because a job that stays behind is done a second time.
+   * Stores the outcome, unless the handler has chosen another one. During an outage it retries for as long as the job
+   * is reserved, because an unfinished job would run a second time.
    *
-   * @throws RingMQError  NOT_RESERVED; what the storage throws
+   * @throws RingMQError  NOT_RESERVED; any error of the storage
    */
   async finish (outcome: Outcome): Promise<void> {
     for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
@@ -111,8 +113,9 @@ export class Reservation {
   }
 
   /**
-   * A handler that goes on regardless is abandoned shortly before the TTR is over, so that there is time to store a
-   * failure. Otherwise it would count as a crash, and each further attempt would hold back all tasks of the process.
+   * Aborts the handler's signal. A handler that keeps running is abandoned shortly before the TTR expires, so that
+   * there is time to store a failure. Otherwise it would count as a crash, and each further attempt would hold back all
+   * tasks of the process.
    */
   #timeOut (msMax: number): void {
     const { id } = this.job
@@ -124,7 +127,10 @@ export class Reservation {
     this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
   }
 
-  /** @param requestedMs  the storage may have begun the TTR this early, however late its response was read */
+  /**
+   * @param requestedMs  the earliest time at which the storage may have started the TTR, however late its response was
+   *   read
+   */
   #renew (requestedMs: number): void {
     const { id, ttrMs } = this.job
     const nowMs = systemClock.monotonicMs()

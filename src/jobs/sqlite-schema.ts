@@ -12,13 +12,13 @@ export interface Tables {
   readonly bodies: string
 }
 
-/** What is used of a `DatabaseSync`. */
+/** The part of `DatabaseSync` that this module uses. */
 interface Database {
   exec(sql: string): void
   prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
-/** It grows only with a change that older versions must not meet. They ignore added columns. */
+/** The schema version. It is incremented only for changes that break older versions, which ignore added columns. */
 const version = 1
 const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs_by_unique_id']
 

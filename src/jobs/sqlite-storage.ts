@@ -1,8 +1,10 @@
 /**
- * Jobs in a SQLite file, for any number of processes on one machine. All calls of a turn run in one transaction, so that they share one sync.
+ * Stores jobs in a SQLite file, for any number of processes on one machine. All calls of an event loop turn run in one
+ * transaction, so that they share one sync.
  *
- * `rank` is what a job is sorted by in its state: the priority of ready jobs, the deadline of delayed and reserved ones, 0 for buried ones. So one
- * index gives claims, peeks and kicks their order. Bodies are apart, as each change of a job would write them again.
+ * `rank` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved job,
+ * and 0 for a buried job, so one index serves claims, peeks and kicks. Bodies are in a separate table, because each
+ * change of a job would otherwise rewrite its body.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { type BackOff, backOffMs } from '../base/back-off.ts'
@@ -29,21 +31,27 @@ import {
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
-  /** The file, which is made if it is not there. It must be on a disk of this machine. */
+  /** The database file, which is created if it does not exist. It must be on a local disk. */
   readonly path: string
-  /** `always`, the default: what was acknowledged survives a power loss. `os`: it survives a crash of the process, and calls are quicker. */
+  /**
+   * With `always`, the default, acknowledged calls survive a power loss. With `os`, they survive only a crash of the
+   * process, but are faster.
+   */
   readonly flush?: 'always' | 'os' | undefined
-  /** How much of the file jobs may take; 16 GiB by default. More jobs are refused with `QUEUE_FULL`, while all other calls go on. */
+  /**
+   * The size limit for the data in the file; 16 GiB by default. Further jobs are rejected with `QUEUE_FULL`, while all
+   * other calls keep working.
+   */
   readonly bytesMax?: Size | undefined
   /** How long a call waits while another process writes, before it fails with `UNAVAILABLE`; `'10s'` by default. */
   readonly timeout?: Duration | undefined
-  /** For tests that move the time; the machine's clock by default. */
+  /** A clock for tests that control time; the system clock by default. */
   readonly clock?: Clock | undefined
 }
 
 const defaultBytesMax = 16 * 1024 ** 3
 const hasDeadline = "state IN ('delayed', 'reserved')"
-/** Another process writes: this one waits without blocking its event loop. */
+/** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
 const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
 interface Row {
@@ -63,7 +71,7 @@ interface Call {
   readonly reject: (error: unknown) => void
 }
 
-/** Jobs in a SQLite file, for any number of processes on one machine. */
+/** Stores jobs in a SQLite file, for any number of processes on one machine. */
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true
   readonly #path: string
@@ -76,7 +84,10 @@ export class SQLiteStorage implements JobStorage {
   #tables: Tables = { jobs: '', bodies: '' }
   #calls: Call[] = []
   #isPlanned = false
-  /** The latest time that was seen. A smaller one means that the clock was put back, which may have happened before the start, too. */
+  /**
+   * The last time that was read. An earlier reading means that the clock was set back. The initial value is Infinity,
+   * because that may also have happened before the start.
+   */
   #latestMs = Infinity
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -95,7 +106,7 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async open (): Promise<void> {
-    // Loaded late, as some versions of Node.js warn that it is experimental.
+    // Imported lazily, because some versions of Node.js warn that the module is experimental.
     const { DatabaseSync } = await import('node:sqlite')
     try {
       const database = this.#database = new DatabaseSync(this.#path)
@@ -259,7 +270,10 @@ export class SQLiteStorage implements JobStorage {
     return { ...this.#stored(row), state: row.state, remainingMs: isTimed ? Math.max(0, row.rank - this.#now()) : 0 }
   }
 
-  /** Within a transaction. If the clock was put back, nothing waits longer than its delay or its TTR from now on. */
+  /**
+   * Returns the time; call it inside a transaction. If the clock was set back, it clamps deadlines so that no job waits
+   * longer than its delay or TTR from now.
+   */
   #now (): number {
     const now = this.#clock.wallMs()
     if (now < this.#latestMs) {
@@ -280,7 +294,7 @@ export class SQLiteStorage implements JobStorage {
     return statement
   }
 
-  /** Runs it in the transaction of this turn. Its result comes when that is committed. */
+  /** Runs a function in this turn's transaction, and resolves with its result after the commit. */
   async #transact<T> (run: () => T): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     this.#calls.push({ run, resolve: resolve as (result: unknown) => void, reject })
@@ -305,14 +319,14 @@ export class SQLiteStorage implements JobStorage {
     if (this.#isPlanned) setImmediate(async () => await this.#commit())
   }
 
-  /** Runs calls in the transaction that has begun. One that fails, such as a put on a full disk, fails alone. */
+  /** Runs calls in the open transaction. A failing call, such as a put on a full disk, is isolated by bisection. */
   async #runTogether (calls: readonly Call[]): Promise<void> {
     try {
       const settlers = calls.map(settlerOf)
       this.#database!.exec('COMMIT')
       for (const settle of settlers) settle()
     } catch (error) {
-      // SQLite ends some transactions by itself, as when the disk is full.
+      // SQLite rolls back some transactions by itself, such as when the disk is full.
       if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
       this.#latestMs = Infinity
       // After other errors, such as a failed sync, the commit may still take effect.
@@ -340,7 +354,10 @@ export class SQLiteStorage implements JobStorage {
   }
 }
 
-/** Runs a call. What it refuses by itself, before it changes anything, concerns no other call. @returns what tells the caller */
+/**
+ * Runs a call, and returns a function that settles its promise. A call throws a RingMQError only before it has changed
+ * anything, so that error does not affect other calls.
+ */
 function settlerOf ({ run, resolve, reject }: Call): () => void {
   try {
     const result = run()
@@ -355,7 +372,7 @@ const sqliteBusy = 5
 const sqliteFull = 13
 const sqliteTooBig = 18
 const sqliteConstraint = 19
-/** The upper bits tell details. */
+/** Returns SQLite's primary result code. The upper bits hold the extended code. */
 const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
 const isRejection = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
 

@@ -1,4 +1,4 @@
-/** What the stops of queues and tasks have in common, besides their lifecycle. */
+/** Helpers that queues and tasks share for stopping. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { startTimer } from '../client/timers.ts'
@@ -6,7 +6,7 @@ import type { Outcome } from './storage.ts'
 
 /** After the timeout of a stop, workers have this long to react to their signal before their jobs are given back. */
 export const reactMsMax = 100
-/** A stop whose timeout is over waits this long for the storage to take the abandoned jobs back. */
+/** After its timeout, a stop waits this long for the storage to release the abandoned jobs. */
 export const giveBackMsMax = 500
 
 /** Makes a job ready again as if it had not been reserved. */

@@ -11,7 +11,7 @@ export class StorageCalls {
     return this.#calls.size === 0
   }
 
-  /** @throws RingMQError  TOO_MANY_WAITING; what `call` throws */
+  /** @throws RingMQError  TOO_MANY_WAITING; any error of `call` */
   async run<T> (call: () => Promise<T>, bytes: number): Promise<T> {
     this.#admission.enter(bytes)
     const { promise, resolve, reject } = Promise.withResolvers<T>()

@@ -1,77 +1,85 @@
 /**
- * What a storage of jobs does. Everything else (waiting workers, retries, deadlines of handlers) stands above it and is the same for all.
+ * The interface of a job storage. Everything else (waiting workers, retries, handler deadlines) is built on top of it
+ * and is the same for all storages.
  *
  * ```
  *  put, delay > 0 --> delayed --due--> ready <--put        ready    --claim-->            reserved
  *                        ^               ^                 reserved --finish: deleted-->  (gone)
  *                        |               |                 reserved --finish: buried-->   buried
  *                        +-- finish: ready, with or without a delay: from reserved, delayed or buried
- *                                        +-- its time to run (TTR) is over: from reserved
+ *                                        +-- its time to run (TTR) expires: from reserved
  * ```
  *
  * Rules that `test/jobs/conformance.ts` checks for every storage:
  *
- * - A call that has succeeded is kept, as far as the storage keeps anything. A call that failed may have had its effect.
+ * - A successful call is as durable as the storage itself. A failed call may still have taken effect.
  * - Two claims never get the same reservation, whichever connections or processes they come from.
- * - A reservation ends at its deadline, whether or not somebody has swept: from then on its token changes nothing.
+ * - A reservation ends at its deadline, even before a sweep has run. From then on, its token changes nothing.
  * - Calls that one program makes without waiting in between take effect in their order.
  *
- * Time belongs to the storage: processes that share jobs must agree on it. So a sweep is not told the time, and answers with a duration.
+ * The storage owns the clock, because processes that share jobs must agree on the time. A sweep therefore takes no time
+ * as an argument, and returns a duration.
  */
 
-/** Where a job is between `put` and `delete`: it waits for its time, waits for a worker, has one, or was put aside. */
+/**
+ * The state of a job between `put` and `delete`: waiting for its delay, waiting for a worker, held by a worker, or set
+ * aside.
+ */
 export type JobState = 'delayed' | 'ready' | 'reserved' | 'buried'
 
-/** A job, as the queue gives it to its storage. */
+/** A new job, as the queue passes it to its storage. */
 export interface NewJob {
   readonly topic: string
   readonly body: Buffer
-  /** The smallest goes first. */
+  /** Jobs with lower values are reserved first. */
   readonly priority: number
   readonly delayMs: number
-  /** How long a worker may have the job without a sign of life. */
+  /** The time to run: how long a worker may hold the job without touching it. */
   readonly ttrMs: number
-  /** While a job with it is in the topic, in whatever state, no other one is put. */
+  /** An idempotency key. While the topic has a job with this key, in any state, no other job with it is stored. */
   readonly uniqueId?: string | undefined
 }
 
-/** The topic is part of it, as a storage may keep each topic in a place of its own. */
+/** Identifies a job. The key includes the topic, because a storage may keep each topic in a separate place. */
 export interface JobKey {
-  /** Unique over all topics; grows from 1, and is never given again. */
+  /** The job's id, which is unique across all topics. Ids increase from 1 and are never reused. */
   readonly id: number
   readonly topic: string
 }
 
-/** A job, as a storage has it. */
+/** A job, as a storage returns it. */
 export interface StoredJob extends JobKey {
   readonly body: Buffer
   readonly priority: number
-  /** How long a worker may have the job without a sign of life. */
+  /** The time to run: how long a worker may hold the job without touching it. */
   readonly ttrMs: number
   /**
-   * How often it was reserved since it was put, or since it last left the state buried. Reservations that were
-   * postponed do not count.
+   * How often the job was reserved since it was put, or since it last left the buried state. Postponed reservations do
+   * not count.
    */
   readonly attempts: number
   /**
-   * How many of these attempts ended without a word from their worker: the TTR ran out, or the worker was lost. So a
-   * reserved job has failed `attempts - 1 - crashes` times. Undefined if the storage does not count them.
+   * How many of the attempts ended without an outcome, because the TTR expired or the worker was lost. A reserved job
+   * has therefore failed `attempts - 1 - crashes` times. Undefined if the storage does not count crashes.
    */
   readonly crashes?: number | undefined
 }
 
-/** A job that was looked at without reserving it. */
+/** A job that was inspected without reserving it. */
 export interface SeenJob extends StoredJob {
   readonly state: JobState
-  /** Until a delayed job is due, or a reservation ends; 0 if this has passed, and in the other states. */
+  /**
+   * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
+   * passed.
+   */
   readonly remainingMs: number
 }
 
 /**
- * What becomes of a job. Without a priority it keeps its own. A job that leaves the state buried starts again with
- * no attempts and no crashes.
+ * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
+ * starts again with no attempts and no crashes.
  *
- * `postpone` gives the attempt of the reservation back. It has no effect on a job that is not reserved.
+ * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved.
  */
 export type Outcome =
   { readonly to: 'deleted' } |
@@ -86,65 +94,72 @@ export type Outcome =
 /** How many jobs are in each state. */
 export type JobCounts = Readonly<Record<JobState, number>>
 
-/** Where a queue keeps its jobs. Programs give one to `new JobQueue()`, and need not call it themselves. */
+/**
+ * The place where a queue keeps its jobs. Programs pass a storage to `new JobQueue()`, and need not call it themselves.
+ */
 export interface JobStorage {
-  /** Other processes may put jobs here, too: who waits for one must look again from time to time. */
+  /** Whether other processes may put jobs too, so that waiting workers must poll the storage. */
   readonly isShared: boolean
-  /** Its claims can wait for jobs. It also makes jobs ready by itself, so that nobody has to look again, and a sweep does nothing. */
+  /**
+   * Whether claims can wait for jobs. Such a storage also makes jobs ready by itself, so it needs no polling and its
+   * `sweep` does nothing.
+   */
   readonly canWait?: boolean | undefined
 
   /**
-   * Makes it ready for use.
+   * Prepares the storage for use.
    *
-   * @throws RingMQError  it cannot be used
+   * @throws RingMQError  if the storage cannot be used
    */
   open(): Promise<void>
-  /** Ends it promptly. Calls are still in flight only if the timeout of a stop is over, and they may then fail. */
+  /** Closes the storage promptly. Calls are still in flight only if a stop has timed out, and they may then fail. */
   close(): Promise<void>
 
   /**
-   * Stores jobs. All of one topic are put, or none; of more than 16 MiB, a call that fails may have put some.
+   * Stores jobs. The jobs of one topic are stored atomically, except that a failed call with more than 16 MiB may have
+   * stored some of them.
    *
-   * @returns their ids, in the same order; of a job that was there before, its id
+   * @returns the jobs' ids, in the same order; for a duplicate `uniqueId`, the id of the existing job
    */
   put(jobs: readonly NewJob[]): Promise<number[]>
   /**
-   * Reserves up to `count` ready jobs of these topics: the smallest priority first, then the smallest id. Each has its own TTR. Of many or large ones
-   * there can be fewer, but not none.
+   * Reserves up to `count` ready jobs of these topics, by lowest priority value and then lowest id. Each job has its
+   * own TTR. If the jobs are many or large, it may return fewer, but at least one if any is ready.
    *
-   * @param token    a new one for each call: with the id it names the reservation
-   * @param waiting  where claims can wait: there is no answer without a job until this is aborted
+   * @param token    a new token for each call; together with a job's id, it identifies the reservation
+   * @param waiting  if the storage can wait, the call waits for a job until this signal is aborted
    */
   claim(topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
   /**
-   * Ends a reservation, or moves a job that nobody has.
+   * Ends a reservation, or moves an unreserved job.
    *
-   * @param token    of the reservation; undefined: the job must not be reserved
-   * @returns        false, and nothing has changed: the reservation is over, or the job is reserved or gone
+   * @param token  the token of the reservation, or undefined if the job must not be reserved
+   * @returns false if nothing has changed, because the reservation has ended or the job is reserved or gone
    */
   finish(job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean>
-  /** Gives a reservation its whole TTR again, from now on. @returns false: it is over */
+  /** Restarts the TTR of a reservation. @returns false if the reservation has ended */
   extend(job: JobKey, token: string): Promise<boolean>
   /**
-   * Makes the jobs of these topics ready whose delay or TTR is over, at most `sweepJobsMax` in one call.
-   * A TTR that is over counts as a crash.
+   * Makes the jobs of these topics ready whose delay or TTR has expired, at most `sweepJobsMax` in one call. An expired
+   * TTR counts as a crash.
    *
-   * @returns milliseconds until there is more to do; 0: call again; Infinity: nothing waits for its time
+   * @returns the milliseconds until the next sweep is needed: 0 to call again now, or Infinity if no job has a deadline
    */
   sweep(topics: readonly string[]): Promise<number>
 
   /** Returns a job by its id; undefined if there is none. */
   find(id: number): Promise<SeenJob | undefined>
   /**
-   * Returns the jobs that leave this state first: ready ones in the order of claims, others by their time, buried ones by id or by when they were
-   * buried. There can be fewer than there are, but not none.
+   * Returns the jobs that will leave this state first: ready jobs in claim order, delayed and reserved jobs by
+   * deadline, and buried jobs by id or by time of burial. It may return fewer than `count`, but at least one if any
+   * exists.
    */
   first(topic: string, state: JobState, count: number): Promise<SeenJob[]>
-  /** Counts the jobs of each topic that has some, or of one if it has any. */
+  /** Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted. */
   counts(topic?: string): Promise<Map<string, JobCounts>>
 }
 
-/** A sweep blocks the others who use the storage. */
+/** Limits the jobs per sweep, because a sweep blocks the storage's other users. */
 export const sweepJobsMax = 1000
 
 /** Whether a call of `finish` gives the attempt back. */

@@ -1,4 +1,4 @@
-/** Jobs as values with a handler, for programs that do not want to reserve and finish them by hand. */
+/** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { type BackOff, backOffMs, jitterFraction } from '../base/back-off.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
@@ -19,33 +19,34 @@ import type { Outcome } from './storage.ts'
 export interface Serializer<T> {
   /** Returns the body of the job for a value. */
   serialize(value: T): string | Uint8Array
-  /** Returns the value that a job was put for. */
+  /** Returns the value that a job's body represents. */
   deserialize(body: Buffer): T
 }
 
-/** What a handler gets besides its value. */
+/** The context that a handler receives in addition to its value. */
 export interface TaskRun {
   readonly job: Job
-  /** Aborted when the handler should end: it takes too long, the job is lost, or the timeout of a stop is over. */
+  /** Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. */
   readonly signal: AbortSignal
   /**
-   * Gives the job back to be done after `delay`, for example at a rate limit. This is no failure, and uses up no
-   * retry. The handler should return afterwards.
+   * Releases the job to run again after `delay`, for example at a rate limit. This does not count as a failure or use
+   * up a retry. The handler should return afterwards.
    */
   readonly postpone: (delay: Duration) => Promise<void>
 }
 
 /** Options of `new Task()`. */
 export interface TaskOptions<T> {
-  /** The topic of its jobs in the queue. */
+  /** The topic of the task's jobs in the queue. */
   readonly topic: string
   /**
-   * Does one job, which is deleted when this returns, and done again later when it throws. A crash can also repeat it, so it must bear that.
+   * Processes one job. The job is deleted when the handler returns, and retried later if it throws. A crash can also
+   * repeat a job, so the handler must be safe to run twice.
    */
   readonly handler: (value: T, run: TaskRun) => unknown
-  /** JSON by default. */
+  /** Converts values to job bodies and back; JSON by default. */
   readonly serializer?: Serializer<T> | undefined
-  /** How many jobs are done at the same time; 1 by default. */
+  /** How many jobs are processed at the same time; 1 by default. */
   readonly concurrency?: number | undefined
   /** How often a job is tried again after its handler has thrown, before it is buried; 3 by default. */
   readonly retries?: number | undefined
@@ -55,13 +56,13 @@ export interface TaskOptions<T> {
    */
   readonly crashRetries?: number | undefined
   /**
-   * How long a job waits after its first failure, by default `'1s'`. The time doubles with each further one, up to an
-   * hour. Jitter adds up to a quarter.
+   * How long a job waits after its first failure; `'1s'` by default. The delay doubles with each further failure, up to
+   * an hour. Jitter adds up to a quarter.
    */
   readonly backOff?: Duration | undefined
   /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
   readonly timeout?: Duration | undefined
-  /** Called with each failure, and with the job if there is one. By default it is printed. */
+  /** Called with each error, and with the job if there is one. By default, errors are printed. */
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
@@ -78,16 +79,19 @@ const optionNames = [
 ] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
 const defaultRetries = 3
 const backOffMsMax = 3_600_000
-/** Between attempts to reserve while the storage fails. */
+/** The back-off between attempts to reserve while the storage is failing. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
-/** For a suspect that arrives while another one runs for long, or while it is the turn of the other jobs. */
+/** The delay for a suspect (see isolation.ts) that arrives during another suspect's long run, or during a rest. */
 const suspectDelayMs = 5000
 
 /**
- * A kind of job, with the function that does it.
+ * A kind of job, with the handler that processes it.
  *
  * @example
- * const emails = new Task<{ to: string }>(queue, { topic: 'emails', handler: async ({ to }, { signal }) => await send(to, signal) })
+ * const emails = new Task<{ to: string }>(queue, {
+ *   topic: 'emails',
+ *   handler: async ({ to }, { signal }) => await send(to, signal)
+ * })
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
@@ -106,7 +110,7 @@ export class Task<T> {
   readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
   /** Aborted when this task or its queue stops. */
   readonly #stopping: AbortSignal
-  /** Also aborted when a suspect must run alone. */
+  /** Aborted with `#stopping`, and also when a suspect must run alone. */
   #reserving = AbortSignal.abort()
   readonly #reservations = new Set<Reservation>()
   readonly #turns = new EventLoopTurns()
@@ -141,7 +145,11 @@ export class Task<T> {
     return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
   }
 
-  /** Begins to do jobs, until this or the queue is stopped. Programs that only put them need not call it. @throws RingMQError  CLOSED: it was stopped */
+  /**
+   * Starts processing jobs, until the task or its queue is stopped. Programs that only put jobs need not call it.
+   *
+   * @throws RingMQError  CLOSED if the task was stopped
+   */
   start (): void {
     if (this.#lifecycle.state !== 'running') {
       throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
@@ -150,9 +158,9 @@ export class Task<T> {
   }
 
   /**
-   * Takes no more jobs, and resolves when the running handlers are done. Without a `timeout` it waits as long as they
-   * take; after one, their signals are aborted and their jobs given back at no cost. Inside a handler of this task it
-   * only begins the stop.
+   * Stops reserving jobs, and resolves when the running handlers are done. Without a `timeout`, it waits as long as
+   * they take. When the timeout expires, their signals are aborted and their jobs are released without using up an
+   * attempt. Inside a handler of this task, the call only begins the stop.
    */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
@@ -193,7 +201,7 @@ export class Task<T> {
     }
   }
 
-  /** @throws what `reserve` throws */
+  /** @throws any error of `reserve` */
   async #takeJob (): Promise<void> {
     if (this.#reserving.aborted) this.#reserving = AbortSignal.any([this.#stopping, isolation.closed])
     const signal = this.#reserving
@@ -209,7 +217,7 @@ export class Task<T> {
   }
 
   async #process (job: Job, worker: symbol): Promise<void> {
-    // No `using`: an older Node.js must be able to read this file, and say what it needs.
+    // Avoid `using`, because an older Node.js must be able to parse this file to report the required version.
     const reservation = new Reservation(this.#access, job)
     this.#reservations.add(reservation)
     try {
@@ -248,7 +256,7 @@ export class Task<T> {
     await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation))
   }
 
-  /** Calls the handler. @returns what becomes of the job */
+  /** Calls the handler, and returns the job's outcome. */
   async #handle (reservation: Reservation): Promise<Outcome> {
     const { job: stored, signal } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
@@ -271,7 +279,9 @@ export class Task<T> {
     }
   }
 
-  /** A handler need not await this: a wrong delay throws at once, and the reservation repeats a request that fails. */
+  /**
+   * A handler need not await the result: an invalid delay throws at once, and the reservation retries a failed request.
+   */
   #postpone (job: Job, delay: Duration): Promise<void> {
     const delayMs = checkedDuration('delay', delay, 0) ?? 0
     const postponing = this.#access.finish(job, { to: 'ready', delayMs, postpone: true })
@@ -279,7 +289,7 @@ export class Task<T> {
     return postponing
   }
 
-  /** A failure of `onError` is printed: it must end neither the worker nor the process. */
+  /** Calls `onError`. An error from `onError` itself is printed, because it must not end the worker or the process. */
   #tell (error: unknown, job: Job | undefined): void {
     guarded(this.#onError, failure => print(failure, job))(error, job)
   }

@@ -1,16 +1,16 @@
 /**
- * Those who wait for a job. Lines of workers ask the storage, each for all of its workers at once.
+ * The workers that wait for a job. They are grouped into lines, and each line claims jobs for all its workers at once.
  *
  * ```
- *  storage                          lines                      a line asks
- *  (most)                           one                        one round after the other; in between, a timer sleeps until a job can be due,
- *                                                              or until others may have put one
- *  its claims can wait (a broker)   one for each list of       all the time; a worker that comes or goes ends the claim, and the next one
- *                                   topics                     is for those that are there then
+ *  storage              lines               a line claims
+ *  most storages        one                 in rounds; between rounds it sleeps until a job may be due, or until
+ *                                           the next poll for jobs from other processes
+ *  with waiting claims  one for each list   continuously; a worker that joins or leaves ends the claim, and the
+ *  (brokers)            of topics           next claim is for the current workers
  * ```
  *
- * A wait that ends while a claim is in flight for it ends with the response, and with the job if there is one. After an
- * abort or a stop it waits only briefly for that response, and jobs that arrive later are given back.
+ * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
+ * a stop it waits only briefly for that response, and jobs that arrive later are released.
  */
 import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { RingMQError } from '../client/errors/error.ts'
@@ -23,21 +23,24 @@ import type { JobStorage } from './storage.ts'
 export interface WaitOptions {
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** After an abort it waits for the claim in flight, so that no job is reserved for the caller any more. */
+  /** Whether an aborted wait awaits its claim in flight, so that no job is reserved for the caller after it returns. */
   readonly awaitsClaim?: boolean
 }
 
 interface Worker {
   readonly topics: readonly string[]
-  /** Workers with the same one want the same topics: one claim serves them all. */
+  /** Workers in the same group want the same topics, so one claim serves them all. */
   readonly group: string
-  /** How many jobs it takes at most. */
+  /** The maximum number of jobs that the worker takes. */
   readonly count: number
   readonly resolve: (jobs: Job[]) => void
   readonly reject: (reason: unknown) => void
   /** Set as soon as the wait is over. */
   end: (() => void) | undefined
-  /** True from the beginning, so that each call asks the storage at least once, however short its time is. */
+  /**
+   * Whether the worker awaits a claim. Initially true, so that each call claims at least once, however short its
+   * timeout.
+   */
   isRequested: boolean
   /** Set after an abort or a stop: cancels the timer that ends the wait without a response. */
   cancelLeaving: (() => void) | undefined
@@ -49,15 +52,15 @@ interface Line {
   cancelTimer: (() => void) | undefined
   inFlight: Promise<void> | undefined
   mustRetry: boolean
-  /** Ends the claim that waits. */
+  /** Ends the line's waiting claim. */
   waking: AbortController | undefined
 }
 
 const workersMax = 10_000
 const claimJobsMax = 1000
-/** How soon a job is seen that another process has put. */
+/** The interval for polling jobs that other processes have put. */
 const pollMs = 200
-/** Why a claim is ended. Without a reason, each abort makes an error with a stack. */
+/** The abort reason for a claim. Without an explicit reason, each abort would create an error with a stack trace. */
 const changed = 'other workers wait by now'
 
 export class WaitingWorkers {
@@ -78,11 +81,11 @@ export class WaitingWorkers {
   }
 
   /**
-   * Resolves as soon as there are jobs, and without any when the time is over.
+   * Resolves as soon as there are jobs, or with no jobs when the timeout expires.
    *
-   * @param topics  sorted, without doubles
-   * @param count   how many are wanted at most
-   * @throws RingMQError  TOO_MANY_WAITING; the signal's reason; what the storage throws
+   * @param topics  sorted, without duplicates
+   * @param count   the maximum number of jobs
+   * @throws RingMQError  TOO_MANY_WAITING; the signal's reason; any error of the storage
    */
   async wait (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
     const { timeoutMs, signal, awaitsClaim = false } = options
@@ -119,13 +122,13 @@ export class WaitingWorkers {
     }
   }
 
-  /** There may be a job now, or one that is due sooner. */
+  /** Claims again, because a job may be ready now or due sooner than expected. */
   wake (): void {
-    // A claim that waits learns it from the storage.
+    // A storage with waiting claims responds by itself when a job becomes ready.
     if (this.#storage.canWait !== true) { for (const line of this.#lines.values()) this.#wake(line) }
   }
 
-  /** Ends all waits, and resolves when the storage is no longer asked. */
+  /** Ends all waits, and resolves when no claim is in flight any more. */
   async endAll (): Promise<void> {
     const lines = [...this.#lines.values()]
     for (const line of lines) for (const worker of line.workers) this.#leave(line, worker, () => worker.resolve([]))
@@ -198,24 +201,24 @@ export class WaitingWorkers {
     }
   }
 
-  /** @returns milliseconds until the next one can bring something */
+  /** @returns the milliseconds until another round may find a job */
   async #round (line: Line): Promise<number> {
     const groups = [...Map.groupBy(line.workers, worker => worker.group).values()]
     if (this.#storage.canWait === true) {
       line.waking = new AbortController()
-      // The time of some is over already.
+      // The claim must not wait if a worker's wait has already ended.
       if (line.workers.values().some(({ end }) => end !== undefined)) line.waking.abort(changed)
       await this.#claimFor(line, groups[0]!)
       return 0
     }
     const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
-    // A storage that fails here fails the claims, too, and their workers learn why.
+    // The error can be ignored: a failing storage also fails the claims, which report the error to their workers.
     const sweeping = this.#storage.sweep(topics).catch(() => pollMs)
     const claims = groups.map(async workers => await this.#claimFor(line, workers))
     return Math.min(await sweeping, ...await Promise.all(claims))
   }
 
-  /** @returns milliseconds until the first of the reservations can end, of which the sweep before it knew nothing */
+  /** @returns the shortest TTR of the new reservations, whose deadlines the preceding sweep could not know */
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
     for (const worker of workers) worker.isRequested = true
     const token = `${this.#instanceId}-${++this.#claims}`

@@ -1,8 +1,8 @@
 /**
- * A pending message as it waits in the log: the fields of its Kafka record as they came, without the headers that scheduled it.
+ * The body of a pending message in the log: the fields of its Kafka record as received, without the scheduling headers.
  *
  * ```
- *  crc u32 of what follows | created i64 | header count u32 | key and value bytes u32 | key, value (with their lengths) | headers
+ *  crc u32 of the rest | created i64 | header count u32 | key and value bytes u32 | key, value with lengths | headers
  * ```
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
@@ -14,11 +14,14 @@ export const bodyHeadBytes = 20
 const crcBytes = 4
 const twoTo32 = 2 ** 32
 
-/** Tells consumers when a message was created that is delivered later: its record's own time is that of the delivery. Decimal, milliseconds since 1970. */
+/**
+ * The header that tells consumers when a delayed message was created, in decimal milliseconds since 1970. The record's
+ * own timestamp is the time of delivery.
+ */
 export const createdHeader = 'ringmq-created-at'
-/** A message that is delivered and then delayed again has it already: it gets a new one. */
+/** A delivered message that is delayed again already has this header, which is then replaced. */
 export const createdName = new TextEncoder().encode(createdHeader)
-/** Name and value with their lengths; a date has 13 digits until the year 2286. */
+/** The size of the header's name and value with their lengths. A timestamp has 13 digits until the year 2286. */
 const createdBytesMax = 1 + createdName.length + 1 + 16
 
 function uint32At (bytes: Uint8Array, at: number): number {
@@ -32,7 +35,10 @@ function setUint32 (bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-/** Fills in the head of a body whose fields stand behind it. @param end  exclusive, of all */
+/**
+ * Fills in the head of a body whose fields have already been written after it.
+ * @param end  the exclusive end of the whole body
+ */
 export function finishBody (
   bytes: Uint8Array,
   at: number,
@@ -48,16 +54,16 @@ export function finishBody (
   setUint32(bytes, at, crc32c(bytes.subarray(at + crcBytes, end)))
 }
 
-/** Whether these bytes are a whole body as it was written. */
+/** Whether these bytes are a complete, undamaged body. */
 export function isBody (bytes: Uint8Array): boolean {
   if (bytes.length < bodyHeadBytes) return false
   return uint32At(bytes, 0) === crc32c(bytes.subarray(crcBytes)) && uint32At(bytes, 16) <= bytes.length - bodyHeadBytes
 }
 
-/** Milliseconds since 1970, as the producer said. */
+/** Returns the producer's timestamp, in milliseconds since 1970. */
 export const createdMsOf = (body: Uint8Array): number => uint32At(body, 4) * twoTo32 + uint32At(body, 8)
 
-/** Of the record that {@link writeRecord} makes of a body of this length, at most. */
+/** Returns the maximum size of the record that {@link writeRecord} makes from a body of this length. */
 export const recordBytesMax = (bodyBytes: number): number => bodyBytes - bodyHeadBytes + 17 + createdBytesMax
 
 /** Makes a batch of these messages. */
@@ -69,8 +75,9 @@ export function messageBatch (bodies: readonly Uint8Array[], timestampMs: number
 }
 
 /**
- * Writes the message as a record of an uncompressed batch: its time is the batch's, and a header more says when it was created.
- * @returns where the record ends
+ * Writes the message as a record of an uncompressed batch. The record has the batch's timestamp, and an added header
+ * holds its creation time.
+ * @returns the end of the record
  */
 export function writeRecord (body: Uint8Array, offsetDelta: number, into: Uint8Array, start: number): number {
   const createdMs = createdMsOf(body)
@@ -79,7 +86,7 @@ export function writeRecord (body: Uint8Array, offsetDelta: number, into: Uint8A
   const digits = String(createdMs)
   const createdBytes = varintLength(createdName.length) + createdName.length + varintLength(digits.length) +
     digits.length
-  // Attributes and time: a byte each.
+  // The attributes and the timestamp delta take one byte each.
   const length = 2 + varintLength(offsetDelta) + (body.length - bodyHeadBytes) + varintLength(headers) + createdBytes
   let at = writeVarint(length, into, start)
   into[at++] = 0

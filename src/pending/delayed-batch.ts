@@ -1,11 +1,11 @@
 /**
- * Takes the delayed messages out of a client's batch: their bodies go into the entries of a `put`, and what is left, if anything, is a batch
- * in which every record keeps its offset.
+ * Extracts the delayed messages from a client's batch. Their bodies go into the entries of a `put`. Any remaining
+ * records form a batch that spans the same offsets as the original.
  *
  * ```
  *  client's batch   0 now   1 in 5 s   2 now   3 in 1 h
  *  entries          put 1, put 3
- *  rest             0 now   3 (was 2)           the last record stands at the batch's last offset, as clients expect
+ *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
  */
 import { DelayProblem } from '../base/domain/delay-problem.ts'
@@ -18,29 +18,29 @@ import { Header } from './header.ts'
 import { Schedule, scheduleMark, type Terms } from './schedule.ts'
 
 export interface DelayLimits {
-  /** A message may be due so far ahead. */
+  /** The longest allowed delay. */
   readonly delayMsMax: number
 }
 
-/** Whether a batch may hold delayed messages. Cost: a search for nine bytes, some GB a second. */
+/** Whether a batch may contain delayed messages. The test is a search for nine bytes, which runs at several GB/s. */
 export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.includes.call(payload, scheduleMark)
 
 export class DelayedBatch {
   readonly #entries: EntryWriter
-  /** The usual terms. */
+  /** The default terms, which apply to delayed messages. */
   readonly schedule = new Schedule()
   readonly #header = new Header()
   readonly #parts = new RecordParts()
   #copiedEnd = 0
-  /** The record that the last problem is about. */
+  /** The index of the record that caused the last problem. */
   badRecord = -1
-  /** Records that were taken out. */
+  /** The number of extracted records. */
   delayed = 0
-  /** Of those that were taken out: where there is one, no other pending row may have it. */
+  /** The idempotency keys of the extracted records. No other pending row may have one of them. */
   idempotencyKeys: string[] = []
-  /** The records that have them. */
+  /** The index of the record for each idempotency key. */
   idempotencyKeyRecords: number[] = []
-  /** What is left for now: the client's header with all other records. Undefined: nothing is. */
+  /** The client's batch without the extracted records, or undefined if no record remains. */
   rest: Uint8Array | undefined
 
   constructor (entries: EntryWriter) {
@@ -48,12 +48,12 @@ export class DelayedBatch {
   }
 
   /**
-   * Splits a batch. With a problem nothing of it counts.
+   * Splits a batch. If it returns a problem, the results are invalid.
    *
-   * @param batch    its header counts
-   * @param payload  its records, uncompressed
-   * @param terms    what headers make of a message
-   * @throws RecordError  they are no records
+   * @param batch    the batch, of which only the header is used
+   * @param payload  the batch's records, uncompressed
+   * @param terms    interprets the record headers
+   * @throws RecordError  if the payload is malformed
    */
   split (
     batch: Uint8Array,
@@ -69,7 +69,7 @@ export class DelayedBatch {
     this.idempotencyKeyRecords = []
     this.rest = undefined
     this.#entries.clear()
-    // Records that are left, as [start, end) in the payload.
+    // The remaining records, as [start, end) pairs in the payload.
     const kept: number[] = []
     let youngestMs = -1
     let at = 0
@@ -81,7 +81,7 @@ export class DelayedBatch {
       at = end
       terms.begin(nowMs)
       const fields = headersAt - keyAt
-      // At most so long: without the headers that schedule it gets shorter.
+      // This size is an upper bound, because the scheduling headers are removed.
       this.#entries.reserve(bodyHeadBytes + end - keyAt)
       const body = this.#entries.end
       const headers = this.#copyHeaders(payload, body + bodyHeadBytes + fields, terms, nowMs)
@@ -117,7 +117,10 @@ export class DelayedBatch {
     return DelayProblem.none
   }
 
-  /** Copies the headers that stay with the message to `into` of the entries' bytes; {@link #copiedEnd} is behind them. @returns their number */
+  /**
+   * Copies the headers that stay with the message to position `into` of the entries' bytes, and sets {@link #copiedEnd}
+   * to their end. Returns their number.
+   */
   #copyHeaders (payload: Uint8Array, into: number, terms: Terms, nowMs: number): number {
     const { bytes } = this.#entries
     const header = this.#header

@@ -1,38 +1,40 @@
 /**
- * What the pending store writes into a partition's log: hidden batches, each with entries of one type.
+ * The format that the pending store writes into a partition's log: hidden batches, each with entries of one type.
  *
  * ```
- *  version u8 | flags u8 | count u32 | entries start u32 | bodies … | entries …                   version 1: messages
- *                                                         | highest number i64 | bodies … | …     version 2: jobs
+ *  version u8 | flags u8 | count u32 | entries start u32 | bodies … | entries …                version 1: messages
+ *                                                        | highest job id i64 | bodies … | …   version 2: jobs
  *
- *  put      index u32, columns                the row's id is the batch's base offset + index
- *           id i64, columns                   of a job: its number
- *  deliver  id i64                            the row's message is in the data batch behind
- *  change   id i64, which u8, their values    absolute ones: replayed twice they mean the same
- *  end      id i64, outcome u8, token i64
- *  carried  id i64, columns                   the row's body is here now
+ *  put        index u32, columns               the row's id is the batch's base offset + index
+ *             id i64, columns                  for a job
+ *  deliver    id i64                           the row's message is in the next data batch
+ *  change     id i64, which u8, their values   absolute values, so replaying them twice is harmless
+ *  end        id i64, outcome u8, token i64
+ *  relocated  id i64, columns                  the row's body is now in this batch
  *
- *  columns  due i64 | state u8 | priority u32 | attempts u16 | token i64 | own id: length u8, UTF-8 | body length u32
- *           of a job also: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
- *  body     see body.ts
+ *  columns    due i64 | state u8 | priority u32 | attempts u16 | token i64 |
+ *             idempotency key: length u8, UTF-8 | body length u32
+ *             jobs add: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
+ *  body       see body.ts
  * ```
- * Crashes are 0, and no `change` names them, below feature level 8: earlier versions read that byte as part of the TTR.
+ * Below feature level 8, `crashes` is 0 and no `change` sets it, because earlier versions read that byte as part of the
+ * TTR.
  *
- * Bodies come first, because their number and length is known only when all are written: so each is copied once.
+ * Bodies come first because their number and length are known only when all are written. Each is thus copied only once.
  */
 import { ControlType } from '../record/control-types.ts'
 import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidden-batch.ts'
 
-/** The entries count only with the batch behind them: when that has the same term. */
+/** The entries take effect only together with the next batch, and only if that batch has the same term. */
 export const joinedFlag = 1
-/** The rows count from the marker on that commits their producer's transaction. */
+/** The rows take effect at the marker that commits their producer's transaction. */
 export const transactionFlag = 2
 
-/** Columns of a `change`. */
+/** The bits that say which columns a `change` sets. */
 export const Changed = { due: 1, state: 2, priority: 4, attempts: 8, token: 16, crashes: 32 } as const
 
 export interface Columns {
-  /** Milliseconds since 1970. */
+  /** The due time, in milliseconds since 1970. */
   readonly due: number
   readonly state: number
   readonly priority: number
@@ -41,9 +43,9 @@ export interface Columns {
   readonly idempotencyKey: string
 }
 
-/** Of a job. */
+/** The columns of a job. */
 export interface JobColumns extends Columns {
-  /** How long a worker may have it without a sign of life. */
+  /** The time to run: how long a worker may hold the job without extending it. */
   readonly ttrMs: number
   readonly tube: string
   /** Attempts that ended by the TTR or a lost worker; 0 by default, at most {@link crashesMax}. */
@@ -57,18 +59,21 @@ const jobsVersion = 2
 const headBytes = 10
 const jobsHeadBytes = headBytes + 8
 const bytesMin = 4096
-/** Memory for larger batches is given back. */
+/** The largest buffer that is kept for reuse. */
 const bytesKeptMax = 4 << 20
 const idBytesMax = 255
 const columnBytesMax = 32 + idBytesMax + 9 + idBytesMax
 const utf8 = new TextEncoder()
-/** Keeps all that names and ids begin with. */
+/** Preserves a leading byte order mark in tube names and idempotency keys. */
 const text = new TextDecoder('utf-8', { ignoreBOM: true })
 
 const nothing = new Uint8Array(0)
 const nowhere = new DataView(nothing.buffer)
 
-/** Writes the entries of one batch after the other, into memory that is used again. It takes none before the first entry: each partition has several of these, and most topics never need them. */
+/**
+ * Builds one batch of entries at a time in a reused buffer. It allocates nothing before the first entry, because each
+ * partition has several writers and most topics never use them.
+ */
 export class EntryWriter {
   bytes = nothing
   #view = nowhere
@@ -79,11 +84,11 @@ export class EntryWriter {
   #entriesEnd = 0
   #count = 0
   readonly #holdsJobs: boolean
-  /** Of the last job: most have the same one. */
+  /** The tube of the previous job and its encoding, cached because consecutive jobs usually share a tube. */
   #tube = ''
   #tubeBytes = new Uint8Array(0)
 
-  /** @param holdsJobs  all rows are jobs: their entries have {@link JobColumns} */
+  /** @param holdsJobs  whether all rows are jobs, whose entries have {@link JobColumns} */
   constructor (holdsJobs = false) {
     this.#holdsJobs = holdsJobs
     this.end = this.#bodiesStart
@@ -95,12 +100,12 @@ export class EntryWriter {
   get count (): number {
     return this.#count
   }
-  /** Of the batch so far, about. */
+  /** The approximate size of the batch so far. */
   get size (): number {
     return this.end + this.#entriesEnd
   }
 
-  /** Makes room for `count` more bytes of a body, which the caller writes at {@link end}. */
+  /** Ensures capacity for `count` more bytes of a body, which the caller writes at {@link end}. */
   reserve (count: number): void {
     if (this.end + count <= this.bytes.length) return
     this.bytes = grown(this.bytes, this.end, count)
@@ -158,7 +163,7 @@ export class EntryWriter {
 
   /**
    * Returns the whole batch, valid until the next entry or body is written.
-   * @param highestJob  that was put until now; 0: the batch puts none
+   * @param highestJob  the highest job id assigned so far, or 0 if the batch puts no job
    */
   frame (flags: number, frame: HiddenFrame, highestJob = 0): Uint8Array {
     const entriesStart = this.end
@@ -236,14 +241,17 @@ export class EntryWriter {
 /** Whether a hidden batch of this type holds entries. */
 export const isEntry = (type: number): boolean => type >= ControlType.put && type <= ControlType.relocated
 
-/** Whether the entries count only with the batch behind them. @param valueAt  where the hidden batch's value begins */
+/**
+ * Whether the entries take effect only together with the next batch.
+ * @param valueAt  where the hidden batch's value begins
+ */
 export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & joinedFlag) !== 0
 
 /** Whether the entries belong to their producer's transaction. */
 export const isInTransaction = (batch: Uint8Array, valueAt: number): boolean =>
   (batch[valueAt + 1]! & transactionFlag) !== 0
 
-/** Returns a copy of a batch whose entries say the same, also of where their bodies stand, though these are not in it. */
+/** Returns a copy of a batch without its bodies. Its entries still yield the bodies' original positions. */
 export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
   const headEnd = valueAt + headBytesOf(batch, valueAt)
   const entriesAt = valueAt + new DataView(batch.buffer, batch.byteOffset).getUint32(valueAt + 6)
@@ -257,18 +265,18 @@ export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
 const headBytesOf = (batch: Uint8Array, valueAt: number): number =>
   batch[valueAt] === jobsVersion ? jobsHeadBytes : headBytes
 
-/** Returns the highest number of a job that was put until a batch was written; 0: the batch puts none. */
+/** Returns the highest job id that was assigned when the batch was written, or 0 if the batch puts no job. */
 export function highestJobOf (batch: Uint8Array, valueAt: number): number {
   return batch[valueAt] === jobsVersion
     ? int64(new DataView(batch.buffer, batch.byteOffset, batch.length), valueAt + headBytes)
     : 0
 }
 
-/** Reads the entries of a batch, one after the other, into its own fields. */
+/** Iterates over the entries of a batch, and exposes the current entry in its own fields. */
 export class EntryCursor implements JobColumns {
   type: number = 0
   flags = 0
-  /** Of a `put`: the base offset that it was opened with, plus the entry's index. */
+  /** The row's id. For the `put` of a message, it is the base offset given to {@link open} plus the entry's index. */
   id = 0
   due = 0
   state = 0
@@ -276,16 +284,16 @@ export class EntryCursor implements JobColumns {
   attempts = 0
   token = 0
   idempotencyKey = ''
-  /** Of a job. */
+  /** This field and the next two are set only for jobs. */
   ttrMs = 0
   crashes = 0
   tube = ''
-  /** Where the row's body begins in the bytes that it was opened with. */
+  /** Where the row's body begins in the bytes given to {@link open}. */
   bodyAt = 0
   bodyBytes = 0
-  /** Of a `change`. */
+  /** The {@link Changed} bits of a `change` entry. */
   which = 0
-  /** Of an `end`. */
+  /** The outcome of an `end` entry. */
   outcome = 0
   #view: DataView = new DataView(new ArrayBuffer(0))
   #at = 0
@@ -293,12 +301,12 @@ export class EntryCursor implements JobColumns {
   #baseOffset = 0
   #nextBody = 0
   #holdsJobs = false
-  /** Of {@link tube}: most jobs have the one of the job before. */
+  /** The encoding of {@link tube}, cached because consecutive jobs usually share a tube. */
   #tubeBytes = new Uint8Array(0)
 
   /**
    * @param valueAt  where the hidden batch's value begins in `bytes`
-   * @returns false: a version that this program does not know
+   * @returns false if the batch has an unknown format version
    */
   open (type: number, bytes: Uint8Array, valueAt: number, baseOffset: number): boolean {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -314,7 +322,7 @@ export class EntryCursor implements JobColumns {
     return version === messagesVersion || version === jobsVersion
   }
 
-  /** Reads the next entry. @returns false: that was all */
+  /** Reads the next entry. Returns false if there are no more. */
   next (): boolean {
     if (this.#left === 0) return false
     this.#left--

@@ -1,13 +1,13 @@
 /**
- * What a store will take of the newest batches, kept from the moment at which they are appended: so it need not read them again once they are
- * committed, with all their bodies and with the batches that mean nothing to it.
+ * Caches the parts of newly appended batches that the store needs. When the batches are committed, the store can apply
+ * them without reading the log again, which would include all bodies and all unrelated batches.
  *
  * ```
  *  log    put [bodies | entries]   data   data   deliver [entries]   data     data
  *  kept   put [entries]                          deliver [entries]   header
  *         ^ from                                                                  ^ end
  * ```
- * Nothing is lost with it: what is not here is read from the log.
+ * This is only a cache: whatever is missing here is read from the log.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
@@ -15,7 +15,7 @@ import { batchHeaderBytes, isControl, lastOffsetDeltaOf, stamp } from '../record
 import { isEntry, isJoined, withoutBodies } from './entries.ts'
 import type { PendingStore } from './store.ts'
 
-/** Of entries that wait for their commit; beyond it all are forgotten, and read from the log in time. */
+/** Limits the cached entries that wait for their commit. Above it, the cache is cleared and the log is read instead. */
 const keptBytesMax = 1 << 19
 
 interface Kept {
@@ -31,23 +31,26 @@ export class FreshEntries {
   #end: number
   #kept: Kept[] = []
   #bytes = 0
-  /** The last batch may count only with the next one. */
+  /** Whether the last batch may be joined to the next one. */
   #isJoined = true
 
-  /** @param end  of the log */
+  /** @param end  the log end offset */
   constructor (end: number, bytesMax = keptBytesMax) {
     this.#from = this.#end = end
     this.#bytesMax = bytesMax
   }
 
-  /** Where a store that has taken in all before `offset` has to stop reading, at the latest. */
+  /**
+   * Returns the offset up to which a store at `offset` has to read the log: `end`, or the cache's start if that is
+   * earlier.
+   */
   readEnd (offset: number, end: Offset): Offset {
     return offset < this.#from ? Math.min(this.#from, end) as Offset : end
   }
 
   /**
-   * A batch was appended at `offset`. Borrowed.
-   * @param segment, position  where it will stand in the log's files
+   * Records a batch that was appended at `offset`. `batch` is borrowed.
+   * @param segment, position  where the batch will be in the log's files
    */
   add (batch: Uint8Array, offset: number, term: number, segment: number, position: number): void {
     if (offset !== this.#end || this.#bytes > this.#bytesMax) this.#begin(offset)
@@ -65,7 +68,9 @@ export class FreshEntries {
     this.#bytes += bytes.length
   }
 
-  /** Lets the store take in what stands below `end`, which is committed. @returns false: it has to read what comes next */
+  /**
+   * Applies the cached batches below the committed offset `end`. Returns false if the store must read the log instead.
+   */
   applyTo (store: PendingStore, end: number): boolean {
     if (store.end < this.#from || store.end >= this.#end) return false
     let count = 0
@@ -75,13 +80,13 @@ export class FreshEntries {
       this.#bytes -= bytes.length
     }
     this.#kept.splice(0, count)
-    // A store that begins anew, as the log was cut, has to read this much.
+    // A store that is reset after a truncation must read the log up to this offset.
     this.#from = Math.min(end, this.#end)
     store.passOver(this.#from)
     return true
   }
 
-  /** The log was cut, or there is too much: it begins anew here. */
+  /** Restarts the cache at `offset`, because the log was truncated or the cache is full. */
   #begin (offset: number): void {
     this.#from = offset
     this.#kept = []

@@ -1,12 +1,13 @@
 /**
- * The headers that make a record a half message. They are taken off before it is delivered.
+ * The headers that make a record a half message. They are removed before the message is delivered.
  *
  * | header | value |
  * |---|---|
- * | `ringmq-transaction` | `GROUP/TRANSACTION`: the group of producers that knows what became of the transaction, and its id there |
- * | `ringmq-check-after-ms` | when the group is asked for the first time, if it has not decided before; decimal, at most a day |
+ * | `ringmq-transaction` | `GROUP/TRANSACTION`: the producer group that knows the outcome, and its transaction id |
+ * | `ringmq-check-after-ms` | the delay before the first check of an undecided message; decimal, at most a day |
  *
- * Both names together are the own id of the message's row: so a transaction is prepared once in a partition, and lists name it.
+ * `GROUP/TRANSACTION` is the idempotency key of the message's row. A transaction can therefore be prepared only once
+ * per partition, and listings show its name.
  */
 import { DelayProblem } from '../base/domain/delay-problem.ts'
 import type { Header } from './header.ts'
@@ -17,7 +18,7 @@ const checkAfterMsMax = 86_400_000
 const names = { transaction: Buffer.from('ringmq-transaction'), checkAfter: Buffer.from('ringmq-check-after-ms') }
 const pattern = /^[A-Za-z0-9._-]+\/./s
 
-/** Returns the group of a half message's own id. */
+/** Returns the producer group from a half message's idempotency key. */
 export const producerGroupOf = (idempotencyKey: string): string => idempotencyKey.slice(0, idempotencyKey.indexOf('/'))
 
 export class HalfTerms implements Terms {
@@ -29,7 +30,7 @@ export class HalfTerms implements Terms {
   #isMalformed = false
   #isDelayed = false
 
-  /** @param defaultMs  after which a message is checked that does not say when */
+  /** @param defaultMs  the delay before the first check of a message that does not specify its own */
   constructor (defaultMs: number) {
     this.#defaultMs = defaultMs
   }

@@ -1,4 +1,7 @@
-/** A header of a record, read where it stands: records may have several, and a view of each name and value costs more than to read it. */
+/**
+ * Reads a record header in place. Records may have several headers, and creating a view of each name and value would
+ * cost more than reading them.
+ */
 
 const digitsMax = 15
 const idempotencyKeyBytesMax = 255
@@ -9,23 +12,23 @@ export class Header {
   nameAt = 0
   nameBytes = 0
   valueAt = 0
-  /** -1: it has no value. */
+  /** The length of the value, or -1 if the value is null. */
   valueBytes = 0
 
   is (name: Uint8Array): boolean {
     return this.nameBytes === name.length && this.startsWith(name)
   }
 
-  /** Whether its name does. */
+  /** Whether the header's name starts with these bytes. */
   startsWith (start: Uint8Array): boolean {
     const { bytes, nameAt, nameBytes } = this
     if (nameBytes < start.length) return false
-    // Names that are alike differ at their ends.
+    // Compare from the end, where similar names differ.
     for (let i = start.length - 1; i >= 0; i--) if (bytes[nameAt + i] !== start[i]) return false
     return true
   }
 
-  /** The number that the value's digits give; -1 for anything else. */
+  /** Parses the value as a decimal number. Returns -1 if it is not one. */
   decimal (): number {
     const { bytes, valueAt, valueBytes } = this
     if (valueBytes <= 0 || valueBytes > digitsMax) return -1
@@ -38,7 +41,7 @@ export class Header {
     return number
   }
 
-  /** The value as the own id of a message; '' for what cannot be one. */
+  /** Returns the value as an idempotency key, or '' if it is not a valid key. */
   idempotencyKey (): string {
     const { bytes, valueAt, valueBytes } = this
     if (valueBytes <= 0 || valueBytes > idempotencyKeyBytesMax) return ''

@@ -1,17 +1,17 @@
 /**
- * The own ids of jobs, and an index from id to row. Both are outside the JavaScript heap, which ten million strings
- * would exhaust.
+ * The idempotency keys of jobs, and an index from key to row. Both are outside the JavaScript heap, which ten million
+ * strings would exhaust.
  *
  * ```
  *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 16 bytes
  *  slab     the records of one size, without gaps: the last record takes the place of a removed one
  *  index    256 tables of chains, so that resizing one of them does not stall the thread
  * ```
- * An id may be present twice for a moment, while the log is replayed over a file of rows.
+ * A key may briefly be present twice, while the log is replayed on top of a rows file.
  */
 const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
 const unitBytes = 16
-/** A place is `record * sizesMax + units`; 0 means that the row has no own id. */
+/** A place is `record * sizesMax + units`. Place 0 means that the row has no key. */
 const sizesMax = 32
 const recordsMin = 16
 const tableBits = 8
@@ -29,17 +29,17 @@ interface Table {
 
 export class IdempotencyKeys {
   #places = new Uint32Array(0)
-  /** Indexed by the size of their records in units. */
+  /** The slabs, indexed by the size of their records in units. */
   readonly #slabs: Slab[] = []
   readonly #tables: Table[] = []
   #bytes = 0
 
-  /** The length of all ids together, in UTF-8. */
+  /** The total length of all keys, in bytes of UTF-8. */
   get bytes (): number {
     return this.#bytes
   }
 
-  /** Returns '' for a row without an own id. */
+  /** Returns the row's key, or '' if it has none. */
   of (row: number): string {
     if (this.#places[row] === 0) return ''
     const { memory } = this.#slabOf(row)
@@ -47,7 +47,7 @@ export class IdempotencyKeys {
     return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
   }
 
-  /** Returns the row with this id in the tube of this number, or -1. */
+  /** Returns the row with this key in the tube with this number, or -1. */
   find (tube: number, id: string): number {
     const hash = hashOf(tube, id)
     const { chains } = this.#tableOf(hash)
@@ -57,7 +57,10 @@ export class IdempotencyKeys {
     return -1
   }
 
-  /** The row must have no own id. @param id  1 to 255 bytes */
+  /**
+   * Sets the key of a row that has none.
+   * @param id  the key, 1 to 255 bytes
+   */
   add (row: number, tube: number, id: string): void {
     const length = Buffer.byteLength(id)
     const units = Math.ceil((textAt + length) / unitBytes)
@@ -92,7 +95,7 @@ export class IdempotencyKeys {
     if (slab.count >= recordsMin / 2 && last <= memory.length / 4) resizeSlab(slab, memory.length / 2)
   }
 
-  /** Sets the capacity in rows. No row at or above it may have an own id. */
+  /** Sets the capacity in rows. No row at or above it may have a key. */
   resize (size: number): void {
     const places = new Uint32Array(size)
     if (this.#bytes > 0) places.set(this.#places.subarray(0, size))
@@ -158,8 +161,8 @@ function resizeSlab (slab: Slab, bytes: number): void {
 }
 
 /**
- * FNV-1a from the tube's number, with MurmurHash3's final mix. Every step can be reversed, so one id has another hash
- * in each tube: a record need not name its tube.
+ * FNV-1a seeded with the tube's number, followed by MurmurHash3's final mix. Every step is reversible, so the same key
+ * has a different hash in each tube, and a record need not store its tube.
  */
 function hashOf (tube: number, id: string): number {
   let hash = Math.imul(tube + 1, 0x9e3779b1)

@@ -1,6 +1,6 @@
 /**
- * The additional columns of rows that are jobs: 31 bytes for each job, and the name of each tube once. The text of
- * own ids is kept apart.
+ * The additional columns of rows that are jobs: 31 bytes for each job, and the name of each tube once. Idempotency keys
+ * are stored separately.
  */
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
@@ -14,7 +14,7 @@ export interface JobArrays {
   readonly tubes: Uint32Array
   readonly attempts: Uint16Array
 }
-/** Of one row in all of them. */
+/** The bytes per row in all {@link JobArrays} together. */
 export const jobArrayBytes = 26
 
 const attemptsMax = 0xffff
@@ -32,11 +32,11 @@ export class JobTable {
   readonly #tubesByName = new Map<string, TubeRows>()
   readonly #idempotencyKeys = new IdempotencyKeys()
 
-  /** Tubes with rows. */
+  /** The number of tubes that have rows. */
   get tubeCount (): number {
     return this.#tubesByName.size
   }
-  /** The length of all own ids together. */
+  /** The total length of all idempotency keys. */
   get idempotencyKeysBytes (): number {
     return this.#idempotencyKeys.bytes
   }
@@ -62,12 +62,12 @@ export class JobTable {
   crashes (row: number): number {
     return this.#crashes[row]!
   }
-  /** '': it has none. */
+  /** Returns '' if the job has no idempotency key. */
   idempotencyKey (row: number): string {
     return this.#idempotencyKeys.of(row)
   }
 
-  /** -1: no job of the tube has this id. */
+  /** Returns the row, or -1 if no job of the tube has this key. */
   findByKey (tube: string, idempotencyKey: string): number {
     const number = this.#tubesByName.get(tube)?.number
     return number === undefined ? -1 : this.#idempotencyKeys.find(number, idempotencyKey)
@@ -117,7 +117,7 @@ export class JobTable {
     for (const name of names) this.#addTube(name)
   }
 
-  /** Takes in the rows `start` to `end` of a file, which stand at the same places here. */
+  /** Loads the rows from `start` to `end` of a rows file. They keep their numbers. */
   load (from: JobArrays, start: number, end: number): void {
     copyArrays(from, this.#arrays, start, end)
     for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++

@@ -1,11 +1,11 @@
-/** Finds rows in an order that is not kept for them: one pass over all rows, some milliseconds for a million. */
+/** Lists rows in orders that have no index. Each listing scans all rows, which takes a few milliseconds per million. */
 import { RowState, type Rows } from './rows.ts'
 
 export interface DueRange {
-  /** Inclusive; of rows due exactly then only those with an id above `afterOffset`. */
+  /** The inclusive start. Rows that are due exactly at this time match only if their id is above `afterOffset`. */
   readonly fromMs: number
   readonly afterOffset: number
-  /** Exclusive; -1: no end. */
+  /** The exclusive end, or -1 for no limit. */
   readonly untilMs: number
 }
 
@@ -27,7 +27,7 @@ export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange
   return first.rows
 }
 
-/** The earliest time at which a delayed message is due; -1: there is none. */
+/** Returns the earliest due time of any delayed message, or -1 if there is none. */
 export function nextDue (rows: Rows): number {
   let next = Infinity
   for (let row = 0; row < rows.end; row++) {
@@ -51,7 +51,10 @@ export function firstHalves (
   return first.rows
 }
 
-/** The first of some rows in an order. It is cut back to `limit` rows when it has twice as many: so a row costs one comparison most of the time. */
+/**
+ * Collects the first `limit` rows in a given order. It sorts and trims only when it has twice as many, so most rows
+ * cost one comparison.
+ */
 class First {
   readonly #limit: number
   readonly #isBefore: (a: number, b: number) => boolean

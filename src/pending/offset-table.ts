@@ -1,38 +1,38 @@
 /**
- * Finds the number that belongs to an offset: a hash table that holds the numbers alone. The offset of a number is looked up where its owner keeps
- * it, so an entry takes four bytes and what is free.
+ * A hash table from offsets to numbers that stores only the numbers. The owner supplies the offset of a number, so an
+ * entry takes four bytes plus its share of the free slots. The table grows by extendible hashing.
  *
  * ```
- *  first bits of the hash   00    01    10    11         a page that is full becomes two, so a table with millions of entries
- *                            \    /      |     |         never stops its thread to move all of them
- *  pages, open addressing   [ . . . ] [ . . ] [ . . ]    a page that several places share has not been divided yet
+ *  first bits of the hash   00    01    10    11         a full page splits in two, so a table with millions of
+ *                            \    /      |     |         entries never stalls its thread to rehash all of them
+ *  pages, open addressing   [ . . . ] [ . . ] [ . . ]    a page that several prefixes share has not split yet
  * ```
  */
 const pageSlotsMin = 64
 const pageSlotsMax = 4096
-/** In a fuller page searches get long. */
+/** The maximum load factor of a page. Above it, probe sequences get long. */
 const loadMax = 0.75
-/** Of pages that are made for a known number of entries: chance spreads them, and none should be divided at once. */
+/** The load factor of preallocated pages. It leaves a margin for random variation, so that no page splits at once. */
 const reservedLoad = 0.7
 
 interface Page {
-  /** Numbers + 1; 0: free. */
+  /** Each slot holds a number + 1, or 0 if it is free. */
   slots: Uint32Array
   count: number
-  /** Bits of the hash that all of its entries share. */
+  /** The number of leading hash bits that all entries of the page share. */
   readonly bits: number
 }
 
 const newPage = (slots: number, bits: number): Page => ({ slots: new Uint32Array(slots), count: 0, bits })
 
 export class OffsetTable {
-  /** By the first bits of the hash; as many as the page with most of them has. */
+  /** The directory, indexed by the first `#bits` bits of the hash. `#bits` is the highest `bits` of any page. */
   #pages: Page[] = [newPage(pageSlotsMin, 0)]
   #bits = 0
   #count = 0
   readonly #offsetOf: (number: number) => number
 
-  /** @param offsetOf  of a number that is in the table */
+  /** @param offsetOf  returns the offset of a number that is in the table */
   constructor (offsetOf: (number: number) => number) {
     this.#offsetOf = offsetOf
   }
@@ -53,7 +53,7 @@ export class OffsetTable {
     }
   }
 
-  /** Gets an empty table ready for so many entries: its pages need not be divided for them. */
+  /** Preallocates the pages of an empty table for `count` entries, so that adding them splits no page. */
   reserve (count: number): void {
     this.#bits = Math.max(0, Math.ceil(Math.log2(count / (reservedLoad * pageSlotsMax))))
     this.#pages = Array.from(
@@ -62,7 +62,7 @@ export class OffsetTable {
     )
   }
 
-  /** The offset is not in the table. */
+  /** Adds an offset, which must not be in the table yet. */
   add (offset: number, number: number): void {
     const hashed = hash(offset)
     let page = this.#pageOf(hashed)
@@ -75,7 +75,7 @@ export class OffsetTable {
     put(page, hashed, number + 1)
   }
 
-  /** The offset is in the table, and its number still has it. */
+  /** Removes an offset. It must be in the table, and `offsetOf` must still return it for its number. */
   remove (offset: number): void {
     const hashed = hash(offset)
     const page = this.#pageOf(hashed)
@@ -83,7 +83,7 @@ export class OffsetTable {
     const mask = slots.length - 1
     let gap = hashed & mask
     while (this.#offsetOf(slots[gap]! - 1) !== offset) gap = (gap + 1) & mask
-    // What follows moves up, unless it would come before the place where searches for it begin.
+    // Backward-shift deletion: later entries move into the gap, unless that would put them before their home slot.
     for (let at = (gap + 1) & mask; slots[at] !== 0; at = (at + 1) & mask) {
       const home = hash(this.#offsetOf(slots[at]! - 1)) & mask
       if (((at - home) & mask) < ((at - gap) & mask)) continue
@@ -107,7 +107,7 @@ export class OffsetTable {
     for (const slot of slots) if (slot !== 0) put(page, hash(this.#offsetOf(slot - 1)), slot)
   }
 
-  /** Two pages take the place of one, each with the entries whose next bit is the same. */
+  /** Splits a page in two by the next bit of the hash. */
   #divide ({ slots, bits }: Page, hashed: number): void {
     if (bits === this.#bits) {
       this.#pages = this.#pages.flatMap(page => [page, page])
@@ -133,7 +133,7 @@ function put (page: Page, hashed: number, slot: number): void {
   page.count++
 }
 
-/** Neighbours are spread as if by chance: pages that fill up evenly would all be divided at the same time. */
+/** Scatters consecutive offsets randomly, because pages that filled evenly would all split at the same time. */
 function hash (offset: number): number {
   let mixed = offset ^ Math.imul(offset / 2 ** 32 | 0, 0x9e3779b1)
   mixed = Math.imul(mixed ^ mixed >>> 16, 0x85ebca6b)

@@ -1,4 +1,7 @@
-/** How the newest rows ended that are gone, and where their messages are: so many are remembered, and the oldest is forgotten first. */
+/**
+ * Remembers how the most recently ended rows ended, and at which offsets their messages were delivered. Beyond this
+ * number of rows, the oldest outcome is evicted.
+ */
 import { OffsetTable } from './offset-table.ts'
 
 export const outcomesMax = 262_144
@@ -10,7 +13,7 @@ export class Outcomes {
   #outcomes = new Uint8Array(sizeMin)
   #offsets = new Float64Array(sizeMin)
   readonly #byId = new OffsetTable(slot => this.#ids[slot]!)
-  /** Where the next one goes. */
+  /** The slot for the next outcome. */
   #next = 0
 
   constructor (max = outcomesMax) {
@@ -21,21 +24,21 @@ export class Outcomes {
     return this.#byId.count
   }
 
-  /** Returns undefined for a row that never ended, or whose end is forgotten. */
+  /** Returns the row's outcome, or undefined if the row never ended or its outcome was evicted. */
   of (id: number): number | undefined {
     const slot = this.#byId.find(id)
     return slot === -1 ? undefined : this.#outcomes[slot]
   }
 
-  /** Where consumers find the message of a row; -1: it was not delivered, or that is forgotten. */
+  /** Returns the offset at which the row's message was delivered, or -1 if it was not delivered or was evicted. */
   offsetOf (id: number): number {
     const slot = this.#byId.find(id)
     return slot === -1 ? -1 : this.#offsets[slot]!
   }
 
-  /** @param offset  where consumers find its message; -1: nowhere */
+  /** @param offset  the offset at which the message was delivered, or -1 */
   add (id: number, outcome: number, offset: number): void {
-    // A row that ended ends again where a log is read twice.
+    // A row can end twice when part of the log is replayed again.
     const known = this.#byId.find(id)
     if (known !== -1) {
       this.#outcomes[known] = outcome
@@ -52,7 +55,7 @@ export class Outcomes {
     this.#next = slot + 1 === this.#max ? 0 : slot + 1
   }
 
-  /** Oldest first. */
+  /** Yields the outcomes, oldest first. */
   *entries (): Generator<readonly [id: number, outcome: number, offset: number]> {
     const { count } = this.#byId
     const first = count === this.#max ? this.#next : 0

@@ -1,29 +1,33 @@
 /**
- * A store as a file, so that a start need not read the whole log. It is written piece by piece while the log goes on from `start` to `end`: who
- * takes it folds again from `start`, and is right from `end` on, as all entries say absolute values.
+ * The rows file: a snapshot of a store, so that a start need not replay the whole log. The snapshot is fuzzy, because
+ * it is written in pieces while the store advances from `start` to `end`. A store loaded from it replays the log from
+ * `start`, and is correct from `end` on because all entries hold absolute values.
  *
  * ```
  *  start f64 | capacity f64 | count f64 | outcomes f64
- *  capacity × (id f64) | × (due f64) | × (file u32) | × (position u32) | × (size u32) | × (state u8), filled up to 8 bytes
- *             of jobs: × (token f64) | × (TTR f64) | × (priority u32) | × (tube u32) | × (attempts u16), filled up to 8 bytes
- *  outcomes × (id f64) | × (offset f64) | × (outcome u8), filled up to 8 bytes | MessagePack [[segment, …], [piece, …], [tube, …]]
- *  piece: MessagePack [index behind its last row, [[index, own id, priority, attempts, token, crashes?], …]]
+ *  capacity × (id f64) | × (due f64) | × (file u32) | × (position u32) | × (size u32) | × (state u8), padded to 8 bytes
+ *    for jobs: × (token f64) | × (TTR f64) | × (priority u32) | × (tube u32) | × (attempts u16), padded to 8 bytes
+ *  outcomes × (id f64) | × (offset f64) | × (outcome u8), padded to 8 bytes
+ *  MessagePack [[segment, …], [piece, …], [tube, …]]
+ *
+ *  piece: MessagePack [index after its last row, [[index, idempotency key, priority, attempts, token, crashes?], …]]
  * ```
- * Numbers are little-endian, as processors have them. Both ways go in pieces: a million rows at once would stop all else on the thread for a second.
+ * Numbers are little-endian, the processors' native order. Writing and loading both proceed in pieces, because a
+ * million rows at once would block the thread for a second.
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'
 
-/** Numbers of rows that are looked at in one step: some milliseconds. */
+/** The row numbers that one step examines, which takes a few milliseconds. */
 const stepRows = 8192
 const stepOutcomes = 32_768
 const headNumbers = 4
 const upTo8 = (bytes: number): number => bytes + 7 & ~7
-/** Of an outcome. */
+/** The size of one outcome. */
 const outcomeBytes = 17
-/** Of one row in the columns. */
+/** The size of one row across all columns. */
 const rowBytes = 8 + 8 + 4 + 4 + 4 + 1
 const columnsBytes = (rows: number, holdsJobs: boolean): number =>
   upTo8(rowBytes * rows) + (holdsJobs ? upTo8(jobArrayBytes * rows) : 0)
@@ -37,7 +41,7 @@ type Rare = readonly [
   crashes?: number
 ]
 type Piece = readonly [end: number, rare: readonly Rare[]]
-/** Files of messages may have no tubes at all. */
+/** The MessagePack part of the file. `tubes` may be missing if the rows are messages. */
 type Rest = readonly [segments: readonly number[], pieces: readonly Uint8Array[], tubes?: readonly string[]]
 
 class Columns implements RowColumns {
@@ -82,7 +86,7 @@ class Columns implements RowColumns {
   }
 }
 
-/** Takes down a store, a piece at a time. */
+/** Serializes a store, one piece at a time. */
 export class RowsWriter {
   readonly #store: PendingStore
   readonly #start: number
@@ -92,7 +96,7 @@ export class RowsWriter {
   readonly #fileOf = new Map<number, number>()
   readonly #pieces: Uint8Array[] = []
   #rare: Rare[] = []
-  /** Their numbers in the file. */
+  /** The number of each tube in the file. */
   readonly #tubes = new Map<string, number>()
   #next = 0
   #count = 0
@@ -111,7 +115,7 @@ export class RowsWriter {
     const end = Math.min(this.#capacity, this.#next + stepRows)
     for (; this.#next < end; this.#next++) {
       const state = rows.state(this.#next)
-      // What an open transaction has put is folded again.
+      // The rows of open transactions are left out, because the replay adds them again.
       if (state !== 0 && state !== RowState.open) this.#add(rows, this.#next)
     }
     this.#pieces.push(encode([this.#count, this.#rare] satisfies Piece))
@@ -119,7 +123,7 @@ export class RowsWriter {
     return end === this.#capacity
   }
 
-  /** Returns the file's content, which is right from the store's present end on. */
+  /** Returns the file's content, which is valid from the store's current end on. */
   finish (): Uint8Array {
     const { outcomes } = this.#store
     const { count } = outcomes
@@ -133,7 +137,7 @@ export class RowsWriter {
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
     const bytes = new Uint8Array(restStart + rest.length)
     new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#count, this.#count, count])
-    // The file has no places for free numbers: after a burst they are nearly all.
+    // The file omits free row numbers, which are the large majority after a burst.
     const { arrays } = this.#columns
     for (const [i, to] of new Columns(bytes.buffer, headNumbers * 8, this.#count, holdsJobs).arrays.entries()) {
       to.set(arrays[i]!.subarray(0, to.length))
@@ -188,7 +192,7 @@ export class RowsWriter {
   }
 }
 
-/** Makes the store that {@link RowsWriter} took down, a piece at a time: it goes on where that began. */
+/** Rebuilds a store from a rows file, one piece at a time. Its replay resumes where the {@link RowsWriter} began. */
 export class RowsReader {
   readonly store: PendingStore
   readonly #columns: Columns
@@ -198,9 +202,9 @@ export class RowsReader {
   #nextPiece = 0
   #nextOutcome = 0
 
-  /** @throws it is no such content */
+  /** @throws if the content is not a valid rows file */
   constructor (content: Uint8Array, holdsJobs = false) {
-    // In memory of its own: columns need an address that eight divides.
+    // Copy the content if necessary, because the columns need 8-byte alignment.
     const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && content.buffer instanceof ArrayBuffer
       ? content as Uint8Array<ArrayBuffer>
       : content.slice()

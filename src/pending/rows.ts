@@ -1,52 +1,55 @@
 /**
- * The rows of a pending store, as columns: a row costs about 36 bytes with its place in the table of ids, however large its message is,
- * which stays in the log. What few rows have, own ids and all that half messages and jobs need, stands apart.
+ * The rows of a pending store, stored as columns. A row costs about 36 bytes including its slot in the id table,
+ * regardless of the size of its message, which stays in the log. Columns that few rows use, such as idempotency keys
+ * and the fields of half messages and jobs, are stored separately.
  *
- * The number of a row that ended is given to another. Only {@link Rows.compact} changes that of a living row.
+ * The number of an ended row is reused. Only {@link Rows.compact} changes the number of a live row.
  */
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
 import { type JobArrays, JobTable } from './job-table.ts'
 
-/** What a row waits for; its number stands in the log. */
+/** The states of a row. Their numbers are stored in the log. */
 export const RowState = {
-  /** For its time: a delayed message. */
+  /** A delayed message that waits for its due time. */
   waiting: 1,
-  /** For its producer: a half message, due when that is asked next. */
+  /** A half message that waits for its producer's decision. Its due time is that of the next check. */
   prepared: 2,
-  /** For an operator: a half message whose producer did not know. */
+  /** A half message that waits for an operator, because its producers did not decide. */
   inDoubt: 3,
-  /** For a worker, once its time has come: a job. */
+  /** A job that waits for its due time, and then for a worker. */
   job: 4,
-  /** For the worker that has it. */
+  /** A job that a worker has reserved. */
   reserved: 5,
-  /** For somebody who kicks it. */
+  /** A job that waits to be kicked. */
   buried: 6,
-  /** No job, but a tube's pause: none of its jobs is given out before this is due. */
+  /** The pause of a tube. None of the tube's jobs is handed out before this row is due. */
   pause: 7,
-  /** For the end of its producer's transaction: nobody is told of such a message. This number stands in no log and no file. */
+  /**
+   * A message in an open transaction, which is invisible to clients. This state is never written to the log or a file.
+   */
   open: 8
 } as const
 
 const sizeMin = 64
-/** Tests and simulations make them less. */
+/** Tests and simulations lower these limits. */
 export const shrinkLimits = {
-  /** A table with this capacity in rows is left as it is. */
+  /** A table with at most this capacity in rows is never shrunk. */
   keptSizeMax: 4096,
-  /** Rows that one step moves: some milliseconds. */
+  /** The rows that one step moves, which takes a few milliseconds. */
   stepMoves: 16_384
 }
-/** A table shrinks when it has this many places for each row. */
+/** A table shrinks when its capacity exceeds its row count by this factor. */
 const sparseRatio = 8
 
-/** Knows rows by their numbers. */
+/** A component that refers to rows by number, and therefore takes part in compaction. */
 export interface RowMover {
   canMove(row: number): boolean
-  /** All columns are at `to` now, and `from` is free. */
+  /** Called when the row has moved to `to`. `from` is now free. */
   moved(from: number, to: number): void
 }
 
-/** Columns in which most rows have nothing. */
+/** The columns that are empty for most rows. */
 interface Rare {
   idempotencyKey: string
   priority: number
@@ -55,14 +58,14 @@ interface Rare {
 }
 const plain: Readonly<Rare> = { idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
 
-/** Where the body of a row stands: in the file of the segment that begins at `segment`. */
+/** The location of a row's body, in the file of the segment whose base offset is `segment`. */
 export interface BodyPlace {
   readonly segment: number
   readonly position: number
   readonly bytes: number
 }
 
-/** Rows as they are saved. */
+/** The columns as a rows file stores them. */
 export interface RowColumns {
   readonly ids: Float64Array
   readonly dueTimes: Float64Array
@@ -89,16 +92,16 @@ export class Rows {
   readonly #rare = new Map<number, Rare>()
   readonly #byIdempotencyKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
-  /** Rows that were used so far; numbers of ended ones are chained by {@link #positions}. */
+  /** The count of row numbers used so far. Free numbers below it form a linked list through {@link #positions}. */
   #used = 0
   #free = -1
-  /** Files with living bodies, by their number; the numbers of others are free. */
+  /** The files with live bodies, indexed by file number. Unused numbers hold undefined. */
   readonly #bodyFiles: Array<BodyFile | undefined> = []
   readonly #fileOf = new Map<number, number>()
   #bytes = 0
-  /** Rows in each state; what it says of free numbers means nothing. */
+  /** The number of rows in each state. The count for state 0 (free) is meaningless. */
   readonly #counts = new Int32Array(256)
-  /** Undefined: the rows are messages. */
+  /** The job columns, or undefined if the rows are messages. */
   readonly jobs: JobTable | undefined
 
   constructor (holdsJobs = false) {
@@ -110,16 +113,16 @@ export class Rows {
   get count (): number {
     return this.#byId.count
   }
-  /** Of all bodies. */
+  /** The total size of all bodies. */
   get bytes (): number {
     return this.#bytes
   }
-  /** Numbers of rows are below this. */
+  /** The exclusive upper bound of the row numbers in use. */
   get end (): number {
     return this.#used
   }
 
-  /** -1: there is no such row. */
+  /** Returns the number of the row with this id, or -1. */
   find (id: number): number {
     return this.#byId.find(id)
   }
@@ -133,7 +136,7 @@ export class Rows {
   due (row: number): number {
     return this.#dueTimes[row]!
   }
-  /** 0: the number is free. */
+  /** Returns the row's {@link RowState}, or 0 if the row number is free. */
   state (row: number): number {
     return this.#states[row] ?? 0
   }
@@ -150,7 +153,7 @@ export class Rows {
   columns (row: number): Columns {
     return { ...this.rare(row), due: this.due(row), state: this.state(row) }
   }
-  /** The first offset of the file with its body. */
+  /** Returns the base offset of the segment that holds the row's body. */
   segment (row: number): number {
     return this.#bodyFiles[this.#files[row]!]!.segment
   }
@@ -159,26 +162,28 @@ export class Rows {
     return { segment: this.segment(row), position: this.#positions[row]!, bytes: this.#sizes[row]! }
   }
 
-  /** The first offset of the oldest file that a living row needs; Infinity: no file is needed. */
+  /** The base offset of the oldest segment that a live row needs, or Infinity if none is needed. */
   get oldestSegment (): number {
     let oldest = Infinity
     for (const segment of this.#fileOf.keys()) oldest = Math.min(oldest, segment)
     return oldest
   }
 
-  /** The living bodies in the file of the segment that begins there; undefined: there is none. */
+  /**
+   * Returns the count and size of the live bodies in the segment with this base offset, or undefined if it has none.
+   */
   usageOf (segment: number): Readonly<BodyFile> | undefined {
     return this.#bodyFiles[this.#fileOf.get(segment) ?? -1]
   }
 
-  /** Of all bodies in files that begin before `offset`. */
+  /** Returns the total size of the bodies in segments that begin before `offset`. */
   bytesBefore (offset: number): number {
     let bytes = 0
     for (const file of this.#bodyFiles) if (file !== undefined && file.segment < offset) bytes += file.bytes
     return bytes
   }
 
-  /** Makes a row, or sets all of it. @returns its number */
+  /** Creates or overwrites a row, and returns its number. */
   set (id: number, columns: Columns, { segment, position, bytes }: BodyPlace): number {
     let row = this.find(id)
     if (row === -1) row = this.#add(id)
@@ -203,9 +208,9 @@ export class Rows {
   }
 
   /**
-   * Gets ready for rows that were saved.
-   * @param segments  of the files with their bodies, by the numbers that {@link RowColumns.files} has
-   * @param tubes     of jobs, by the numbers that {@link JobArrays.tubes} has
+   * Prepares the table for loading a rows file.
+   * @param segments  the base offsets of the segments with bodies, indexed by {@link RowColumns.files}
+   * @param tubes     the tube names, indexed by {@link JobArrays.tubes}
    */
   beginLoad (rows: number, segments: readonly number[], tubes: readonly string[]): void {
     this.jobs?.beginLoad(tubes)
@@ -217,7 +222,10 @@ export class Rows {
     }
   }
 
-  /** Takes in saved rows, a piece after the other, each of its length at the place where the last one ended. They get the numbers at which they stand in the columns. */
+  /**
+   * Loads the next piece of a rows file, from the end of the previous piece up to `end`. Each row's number is its index
+   * in the columns.
+   */
   load (from: RowColumns, end: number): void {
     const start = this.#used
     for (
@@ -267,8 +275,8 @@ export class Rows {
   }
 
   /**
-   * Gives back the memory of a table that is nearly empty. The few rows that outlive a burst may have any numbers, so
-   * the highest ones move to free low ones first. Rows of open transactions stay.
+   * Releases the memory of a table that is nearly empty. The few rows that outlive a burst may have any numbers, so the
+   * highest ones first move to free low numbers. Rows of open transactions do not move.
    * @returns how many rows moved; call it again until that is 0
    */
   compact (mover: RowMover): number {
@@ -290,7 +298,7 @@ export class Rows {
     return moves
   }
 
-  /** Leaves the chain of free numbers broken. */
+  /** Leaves the free list inconsistent, so the caller must rebuild it. */
   #move (from: number, to: number): void {
     const [id, columns, place] = [this.id(from), this.columns(from), this.place(from)]
     this.remove(from)
@@ -347,7 +355,7 @@ export class Rows {
     this.#rare.delete(row)
   }
 
-  /** Memory that no row has touched is not there yet: doubling costs address space alone. */
+  /** The OS allocates untouched pages lazily, so doubling the capacity costs only address space at first. */
   #resize (size: number): void {
     const copied = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
       to.set(from.subarray(0, size))

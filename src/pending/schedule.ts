@@ -1,15 +1,16 @@
 /**
- * The headers by which a client delays a message. Their values are decimal text; `delay-ms` and `delay-level` count from the arrival at the
- * leader.
+ * The headers with which a client delays a message. Times and levels are decimal text. `delay-ms` and `delay-level`
+ * count from the message's arrival at the leader.
  *
  * | header | value |
  * |---|---|
  * | `ringmq-deliver-at` | milliseconds since 1970 |
  * | `ringmq-delay-ms` | milliseconds |
  * | `ringmq-delay-level` | 1 to 18, see {@link delayLevels} |
- * | `ringmq-delay-id` | an own id, unique among the pending messages of its partition |
+ * | `ringmq-delay-id` | an idempotency key, unique among the pending messages of its partition |
  *
- * Other names that begin with `ringmq-delay` or `ringmq-deliver` are refused: a misspelt header would deliver the message at once.
+ * Other names that begin with `ringmq-delay` or `ringmq-deliver` are rejected, because a message with a misspelt header
+ * would otherwise be delivered at once.
  */
 import { delayLevels } from '../base/domain/delay-levels.ts'
 import { DelayProblem } from '../base/domain/delay-problem.ts'
@@ -19,7 +20,7 @@ import { RowState } from './rows.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
-/** With what the names of all these headers begin. A batch without these bytes delays nothing. */
+/** The common prefix of these headers. A batch that does not contain these bytes has no delayed messages. */
 export const scheduleMark = Buffer.from('ringmq-de')
 const none = -1
 
@@ -32,34 +33,37 @@ const names = {
 const delayStart = Buffer.from('ringmq-delay')
 const deliverStart = Buffer.from('ringmq-deliver')
 
-/** Whether a header delays its message, or should. */
+/** Whether a header is a scheduling header, possibly a misspelt one. */
 export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
 
-/** What the headers of one message say of the way it takes. */
+/** Parses the headers of one message to determine whether it becomes a pending row, and with which columns. */
 export interface Terms {
-  /** Of the row that it becomes. */
+  /** The initial state of the message's row. */
   readonly state: number
-  /** Milliseconds since 1970; -1: it is an ordinary message, and no row. */
+  /** The due time in milliseconds since 1970, or -1 for an ordinary message, which gets no row. */
   readonly dueMs: number
   readonly idempotencyKey: string
   readonly problem: DelayProblem
-  /** Another message follows. @param nowMs  of the arrival */
+  /**
+   * Resets the state for the next message.
+   * @param nowMs  the message's arrival time
+   */
   begin(nowMs: number): void
-  /** Takes in a header. @returns false: it is another one, which stays with the message */
+  /** Parses a header. Returns false for an unrelated header, which stays with the message. */
   take(header: Header, nowMs: number): boolean
 }
 
-/** Of a message that may be delayed. */
+/** The terms of a message that may be delayed. */
 export class Schedule implements Terms {
   readonly state = RowState.waiting
-  /** Milliseconds since 1970; -1: the message is not delayed. */
+  /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
   dueMs = none
   idempotencyKey = ''
   problem: DelayProblem = DelayProblem.none
   /**
-   * Set while the clock has jumped ahead of the date that deliveries go by. A delay that ends within `leftMs` counts
-   * from that date, or it would last until the clock is believed. A longer one counts from the clock, or it would end
-   * early then.
+   * Set while the wall clock has jumped ahead of the time that deliveries use (`dateMs`). The jump is accepted after
+   * `leftMs`. A shorter delay counts from `dateMs`, or it would last until the jump is accepted. A longer delay counts
+   * from the wall clock, or it would end early once the jump is accepted.
    */
   clockJump: { readonly dateMs: number, readonly leftMs: number } | undefined
 
@@ -91,13 +95,13 @@ export class Schedule implements Terms {
     )
   }
 
-  /** @param atMs  since 1970; -1: the value is no number */
+  /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
     if (atMs > 0 && atMs < timeMsMin) this.#fail(DelayProblem.seconds)
     else this.#takeTime(0, atMs)
   }
 
-  /** @param delayMs  from `fromMs` on; -1: the value is no number; NaN: there is no such level */
+  /** @param delayMs  the delay after `fromMs`; -1 if the value is not a number, NaN if the level does not exist */
   #takeTime (fromMs: number, delayMs: number): void {
     if (this.dueMs !== none) this.#fail(DelayProblem.severalTimes)
     else if (delayMs === none) this.#fail(DelayProblem.malformed)
@@ -105,7 +109,7 @@ export class Schedule implements Terms {
     else this.dueMs = fromMs + delayMs
   }
 
-  /** The first thing that is wrong is said. */
+  /** Records a problem. Only the first one is reported. */
   #fail (problem: DelayProblem): void {
     if (this.problem === DelayProblem.none) this.problem = problem
   }

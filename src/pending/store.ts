@@ -1,11 +1,14 @@
 /**
- * The pending messages of a partition, as its log makes them. Every replica folds the same batches in the same order, however its log
- * begins; who leads decides what is written, so a fold decides nothing: what is not here is passed over.
+ * The state machine that derives a partition's pending messages from its log. Every replica applies the same batches in
+ * the same order, wherever its log begins. The leader validates entries before it writes them, so applying them makes
+ * no decisions: an entry for an unknown row is skipped.
  *
  * ```
- *  put, carried     make the row, or set all of it      change           set the columns
- *  deliver, end     remove the row                      joined entries   wait for the batch behind: same term -> as above, else forgotten
- *  put in a transaction   makes rows that are `open`, until the marker: it lets them wait for their time, or removes them
+ *  put, relocated         create or overwrite the row
+ *  change                 set columns
+ *  deliver, end           remove the row
+ *  joined entries         wait for the next batch: applied if it has the same term, and otherwise dropped
+ *  put in a transaction   creates `open` rows; the commit marker makes them `waiting`, an abort marker removes them
  * ```
  */
 import { PendingStatus } from '../base/domain/pending-status.ts'
@@ -24,15 +27,15 @@ import { Changed, type Columns, EntryCursor, isEntry, isJoined, transactionFlag 
 import { Outcomes } from './outcomes.ts'
 import { type BodyPlace, Rows, RowState } from './rows.ts'
 
-/** Told what becomes of rows: who leads keeps their times, and answers who waits for them. */
+/** Observes changes of rows. The leader uses it to schedule rows and to resume the requests that wait for them. */
 export interface RowsWatcher {
-  /** It is new, or its time or state is another. */
+  /** Called when a row was added or changed. */
   set(row: number): void
-  /** Its number may be another row's from now on. */
+  /** Called when a row was removed. Its number may be reused from now on. */
   ended(row: number, id: number, outcome: PendingStatus): void
 }
 
-/** Entries that count only with the batch behind them. */
+/** Entries that take effect only together with the next batch. */
 interface Joined {
   readonly type: number
   readonly batch: Uint8Array
@@ -55,22 +58,25 @@ export class PendingStore {
   watcher: RowsWatcher | undefined
   readonly #cursor = new EntryCursor()
   #joined: Joined | undefined
-  /** By their producer. */
+  /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
   #end: number
 
-  /** @param from  offset of the first batch that is folded: there is no entry before it */
+  /** @param from  the offset of the first batch to apply; the log has no entry before it */
   constructor (from: number, holdsJobs = false) {
     this.#end = from
     this.rows = new Rows(holdsJobs)
   }
 
-  /** Exclusive: all before it was taken in. */
+  /** The exclusive offset up to which the log has been applied. */
   get end (): number {
     return this.#end
   }
 
-  /** What a file of rows may begin with: not the middle between joined entries and their batch, nor that of a transaction. */
+  /**
+   * The latest offset at which a replay can start: not between joined entries and their batch, nor inside a
+   * transaction.
+   */
   get settledEnd (): number {
     let end = this.#joined?.offset ?? this.#end
     for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)
@@ -78,8 +84,8 @@ export class PendingStore {
   }
 
   /**
-   * Takes in whole batches that follow {@link end}, all committed.
-   * @param segment, position  where the first of them stands in the log's files
+   * Applies whole, committed batches that follow {@link end}.
+   * @param segment, position  the location of the first batch in the log's files
    */
   apply (batches: Uint8Array, segment: number, position: number): void {
     for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
@@ -90,7 +96,10 @@ export class PendingStore {
     }
   }
 
-  /** What stands up to `end` means nothing to the store: none of it is an entry, ends a transaction, or stands behind joined entries. */
+  /**
+   * Skips to `end`. The skipped batches must contain no entries or transaction markers, and must not follow joined
+   * entries.
+   */
   passOver (end: number): void {
     this.#end = Math.max(this.#end, end)
   }
@@ -99,7 +108,7 @@ export class PendingStore {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
-      // They belong to the producer of the batch behind.
+      // Joined entries belong to the producer of the batch that follows them.
       if (joined.term === term) {
         this.#take(
           joined.type,
@@ -124,12 +133,12 @@ export class PendingStore {
     if (!isJoined(batches, valueAt)) {
       return this.#take(type, batches, valueAt, offset, producerIdOf(batches, at), segment, position - at)
     }
-    // A copy: the batch behind may come with other bytes.
+    // Copy the batch, because the next one may arrive in a different buffer.
     const batch = batches.slice(at, at + batchBytesOf(batches, at))
     this.#joined = { type, batch, valueAt: valueAt - at, term, offset, segment, position }
   }
 
-  /** @param position  of the first of `bytes` in its segment's file */
+  /** @param position  the position of `bytes` in the segment file */
   #take (
     type: number,
     bytes: Uint8Array,
@@ -154,7 +163,7 @@ export class PendingStore {
       const row = rows.find(cursor.id)
       if (type === ControlType.change) {
         if (row !== -1) this.#change(row, cursor)
-        // The messages stand in the batch behind, in this order.
+        // The delivered messages are in the next batch, in the order of these entries.
       } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, baseOffset + index)
       else this.#ended(row, cursor.id, cursor.outcome as PendingStatus, rows.jobs === undefined ? -1 : cursor.token)
     }
@@ -199,8 +208,9 @@ export class PendingStore {
   }
 
   /**
-   * @param row     -1: its `put` stood in a file that is gone. How it ended is remembered all the same, unless that is known
-   * @param offset  where consumers find its message, -1: nowhere; of a job: the token that it ended with
+   * @param row     -1 if the row's `put` was in a deleted file; the outcome is still recorded, unless it is already
+   *   known
+   * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
     if (row !== -1 || this.outcomes.of(id) === undefined) this.outcomes.add(id, outcome, offset)

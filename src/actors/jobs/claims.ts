@@ -1,10 +1,10 @@
 /**
- * Gives jobs to those who claim them: the smallest priority of all their tubes first, then the smallest id.
+ * Hands out jobs to claims. Across all tubes of a claim, the lowest priority value goes first, then the lowest id.
  *
  * ```
- *  claim -> picked: busy -> body at hand -> reserved, written -> committed, still this lead -> answered
- *    |                          +-- cannot be read: free again, tried a moment later
- *    +--> no job is ready: waits in its tubes until one is, its time is up, or it is told to end
+ *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
+ *    |                          +-- unreadable: freed, and retried a moment later
+ *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
  * ```
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -21,10 +21,10 @@ import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
 const claimsMax = 100_000
-/** Of the bodies in one answer; a larger one comes alone. */
+/** Limits the bodies in one response. A larger body is returned alone. */
 const claimBytesMax = 1 << 20
 export const claimJobsMax = 1000
-/** Who asks has to ask again after it: jobs must not go to those who are gone. */
+/** The longest wait. The worker must then claim again, so that jobs do not go to workers that are gone. */
 const waitMsMax = 60_000
 const unreadMs = 1000
 
@@ -34,13 +34,13 @@ interface Claim {
   readonly limit: number
   readonly jobs: ClaimedJob[]
   bytes: number
-  /** Jobs that are on their way to it. */
+  /** The number of jobs that were picked for this claim and whose reservations are not committed yet. */
   open: number
-  /** It waits no more. */
+  /** Whether the claim has stopped waiting for more jobs. */
   isEnded: boolean
-  /** Its worker is gone: what comes goes back. */
+  /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean
-  /** The row that it waits for, while that is being carried. */
+  /** The row that the claim waits for while that row is being relocated. */
   awaitedRow?: number
   timer: TimerId | undefined
 }
@@ -50,7 +50,7 @@ export interface ClaimOver extends Message {
   readonly kind: 'claim-over'
   readonly token: number
 }
-/** A job whose body could not be read is to be given out again. */
+/** Returns a job to its tube after its body could not be read. */
 export interface JobAgain extends Message {
   readonly kind: 'job-again'
   readonly row: number
@@ -59,16 +59,16 @@ export interface JobAgain extends Message {
 
 export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  /** Of a reservation that begins now; monotonic. */
+  /** Returns the monotonic deadline of a reservation that begins now. */
   readonly deadlineOf: (row: number) => number
 }
 
 export class Claims {
   readonly #options: ClaimsOptions
   readonly #byToken = new NumberMap<Claim>()
-  /** Tubes with a job, or without a pause, that they did not have before. */
+  /** The tubes that have gained a ready job or were unpaused since the last {@link advance}. */
   #fresh = new Set<Tube<Claim>>()
-  /** Not answered. */
+  /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
 
@@ -79,7 +79,7 @@ export class Claims {
   get count (): number {
     return this.#byToken.size
   }
-  /** Something is to be given out at the end of a turn. */
+  /** Whether {@link advance} has work to do at the end of the turn. */
   get isDue (): boolean {
     return this.#fresh.size > 0 || this.#picked.length > 0
   }
@@ -93,7 +93,7 @@ export class Claims {
     this.#open.add(request)
     const { tubes: names, token, waitMs } = request
     if (this.#isRepeated(request, out)) return
-    // It could not be told whether there is a job.
+    // A leader that cannot append cannot reserve jobs, and an empty response might be wrong.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
@@ -113,7 +113,7 @@ export class Claims {
     this.#byToken.set(token, claim)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) {
-      // Somebody else works on the job: it is looked at again then.
+      // If the next job is busy, retry the claim when the job is free.
       const row = this.#options.tubes().best(tubes)
       if (!this.#options.busy.has(row)) return this.#settle(claim, out)
       this.#forget(claim)
@@ -123,7 +123,10 @@ export class Claims {
     claim.timer = out.timer<ClaimOver>(Math.min(waitMs, waitMsMax), { kind: 'claim-over', token })
   }
 
-  /** Gives out one job, whether or not it is its turn. @param row  of a job that nobody has; -1: there is none */
+  /**
+   * Reserves one specific job, regardless of its place in the order.
+   * @param row  the row of an unreserved job, or -1 if there is no such job
+   */
   takeOne (request: ClaimJob, row: number, out: Outbox): void {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
@@ -144,7 +147,7 @@ export class Claims {
     else this.#give(claim, row, out)
   }
 
-  /** It waits no more; jobs that are on their way come all the same. */
+  /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
   end (token: number, out: Outbox): void {
     const claim = this.#byToken.get(token)
     if (claim === undefined) return
@@ -152,7 +155,9 @@ export class Claims {
     if (claim.open === 0) this.#settle(claim, out)
   }
 
-  /** As {@link end}, and what comes goes back to its tube with its attempt: no worker has seen it. */
+  /**
+   * Like {@link end}, but picked jobs return to their tubes without using up an attempt, as no worker has seen them.
+   */
   abandon (token: number, out: Outbox): void {
     const claim = this.#byToken.get(token)
     if (claim === undefined) return
@@ -160,14 +165,14 @@ export class Claims {
     this.end(token, out)
   }
 
-  /** A job of the tube is ready, or its pause is over. */
+  /** Called when a job of the tube has become ready, or the tube's pause has ended. */
   markReady (tube: Tube<Claim>, out: Outbox): void {
     if (tube.waiting.size === 0) return
     this.#fresh.add(tube)
     out.turnEnd()
   }
 
-  /** At the end of a turn: gives out what has become ready, and has the bodies read of what was picked. */
+  /** Hands out the newly ready jobs, and starts reading the bodies of the picked jobs. Called at the end of a turn. */
   advance (out: Outbox): void {
     const { store, bodies } = this.#options
     const fresh = this.#fresh
@@ -182,7 +187,7 @@ export class Claims {
     })
   }
 
-  /** The lead is lost. */
+  /** Rejects all claims after the loss of leadership. */
   stop (out: Outbox): void {
     const claims = this.#byToken.values()
     this.#byToken.clear()
@@ -195,12 +200,15 @@ export class Claims {
   #isFull (names: readonly string[]): boolean {
     const { reservations, jobLimits: { reservationsMax, tubesMax } } = this.#options
     if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
-    // A claim makes the tubes that it names. It has a margin, so that workers can wait while puts are at their limit.
+    // A claim creates the tubes that it names. Its limit is higher, so that workers can wait while puts are at theirs.
     const tubes = this.#options.tubes()
     return tubes.count + names.length > 1.5 * tubesMax && names.some(name => tubes.find(name) === undefined)
   }
 
-  /** Who did not get the answer asks again with the same token, and gets the same jobs, each with its whole time. */
+  /**
+   * Handles a retry. A worker that missed the response retries with the same token, and gets the same jobs with their
+   * full TTR. Returns false if the token is new.
+   */
   #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
     const open = this.#byToken.get(request.token)
     if (open !== undefined) {
@@ -212,7 +220,7 @@ export class Claims {
     const { reservations, bodies, busy, store, deadlineOf, confirm } = this.#options
     const again = reservations.with(request.token)
     if (again.length === 0) return false
-    // Its time is over, perhaps: that is being written.
+    // A job may have an entry in flight, for example because its TTR has expired.
     const inFlight = again.find(({ row }) => busy.has(row))
     const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
     if (inFlight !== undefined) {
@@ -224,9 +232,9 @@ export class Claims {
     const { rows: table } = store()
     const jobs = rows.map(row => describe(row, store()))
     bodies.read(rows, store(), out, read => {
-      // Another one may lead by now, and have given them to somebody else.
+      // Another replica may be the leader by now, and may have given the jobs to another worker.
       confirm(out, () => {
-        // Their time may be over by now.
+        // The reservations may have expired meanwhile.
         if (
           !rows.every((row, i) =>
             !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token
@@ -245,7 +253,7 @@ export class Claims {
     return true
   }
 
-  /** @returns whether it got something */
+  /** Picks ready jobs for a claim. Returns whether it picked any. */
   #fill (claim: Claim, out: Outbox): boolean {
     const { replica, store } = this.#options
     const { rows } = store()
@@ -260,7 +268,10 @@ export class Claims {
     return true
   }
 
-  /** The next job for it; -1: there is none, or it is being carried. Then the claim waits, to keep the order. */
+  /**
+   * Returns the next job for a claim, or -1 if there is none. If the next job is being relocated, it also returns -1
+   * and the claim waits for that job, to preserve the order.
+   */
   #best (claim: Claim, out: Outbox): number {
     const { busy, tubes } = this.#options
     const row = tubes().best(claim.tubes)
@@ -292,7 +303,7 @@ export class Claims {
     if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
     const { rows } = store()
     claim.open--
-    // It goes back to its tube a little later, and holds up nobody meanwhile.
+    // The job returns to its tube a little later, so that it does not block other jobs meanwhile.
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
     if (body === undefined) replica.cannotRead(rows.place(row).segment as Offset, out)
     busy.free(row, out)
@@ -310,11 +321,11 @@ export class Claims {
     })
   }
 
-  /** Something that was on its way has come, or will not. */
+  /** Called when the reservation of a picked job was committed or has failed. */
   #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
-    // They may have been dropped and made anew.
+    // The tubes may have been dropped and recreated meanwhile.
     if (claim.request.kind === 'claim-jobs') {
       claim.tubes = claim.request.tubes.map(name => this.#options.tubes().get(name))
     }
@@ -335,8 +346,8 @@ export class Claims {
       reservations.restart(request.token, deadlineOf)
       return this.#respond(request, ErrorCode.NONE, jobs, out)
     }
-    // That there is nothing is true only while this replica leads, and once the claims that took the last jobs are
-    // committed.
+    // An empty response is correct only if this replica is still the leader, and once the claims that took the last
+    // jobs are committed.
     const respondEmpty = (): void => confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
     const row = claim.tubes.map(tube => tube.lastPicked('ready')).find(row => busy.has(row))
     if (row === undefined) respondEmpty()

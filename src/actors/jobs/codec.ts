@@ -1,10 +1,13 @@
-/** How putting, reserving and ending a job look in a ring. All other messages about jobs are rare: they travel as MessagePack. */
+/**
+ * The ring buffer encodings of the messages that put, claim and finish jobs. All other job messages are rare, and use
+ * MessagePack.
+ */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type { ClaimJobs, FinishJob, JobDone, JobsClaimed, JobsPut, PutJobs } from './messages.ts'
 
-/** replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | own id | body */
+/** replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | idempotency key | body */
 const putJobs: MessageCodec<PutJobs> = {
   kind: 'put-jobs',
   code: 30,
@@ -180,7 +183,7 @@ const finishJob: MessageCodec<FinishJob> = {
   })
 }
 
-/** 0 correlation u32 | 4 error code i32 | 8 is done u32: 1; 2: it was before */
+/** 0 correlation u32 | 4 error code i32 | 8 result u32 (0: not done, 1: done, 2: done by an earlier request) */
 const jobDone: MessageCodec<JobDone> = {
   kind: 'job-done',
   code: 35,

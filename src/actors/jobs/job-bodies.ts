@@ -1,4 +1,7 @@
-/** The bodies of jobs: the newest ones from memory, as most jobs are claimed soon after they are put, and all others from the log's files. */
+/**
+ * Provides the bodies of jobs. The newest ones come from memory, because most jobs are claimed soon after they are put.
+ * All others are read from the log's files.
+ */
 import type { Message } from '../../base/effect.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
 import type { PendingStore } from '../../pending/store.ts'
@@ -11,16 +14,16 @@ import { NewestBodies } from './newest-bodies.ts'
 const newestBytesMax = 16 << 20
 const pieceBytes = 256 * 1024
 
-/** Told in the order of the rows: with their heads, see pending/body.ts; undefined: it cannot be read now. */
+/** Receives the bodies in row order, including their heads (see pending/body.ts). An unreadable body is undefined. */
 type Read = (bodies: ReadonlyArray<Uint8Array | undefined>) => void
 interface Reading extends RowBodies {
   readonly done: Read
 }
 
-/** Returns what a job was put with. */
+/** Returns the job's payload: the body without its head. */
 export const jobBytes = (body: Uint8Array | undefined): Uint8Array | undefined => body?.subarray(bodyHeadBytes)
 
-/** Never leaves its actor, so it may hold functions. */
+/** This message never leaves its actor, so it may hold functions. */
 export interface JobBodiesRead extends Message {
   readonly kind: 'job-bodies-read'
   readonly reading: Reading
@@ -37,12 +40,12 @@ export class JobBodies {
     this.#reads = reads
   }
 
-  /** A job is new. Borrowed. */
+  /** Caches a copy of a new job's body. `body` is borrowed. */
   keep (id: number, body: Uint8Array): void {
     this.#newest.add(id, body)
   }
 
-  /** Undefined: it has to be read. */
+  /** Returns the cached body, or undefined if it must be read from the log. */
   kept (id: number): Uint8Array | undefined {
     return this.#newest.get(id)
   }
@@ -51,7 +54,7 @@ export class JobBodies {
     this.#newest.remove(id)
   }
 
-  /** Calls `done` once, unless the lead is lost before. */
+  /** Calls `done` once, unless the leader is deposed first. */
   read (rows: readonly number[], store: PendingStore, out: Outbox, done: Read): void {
     const reading: Reading = { rows, bodies: [], done }
     this.#readings.add(reading)
@@ -64,7 +67,7 @@ export class JobBodies {
     reading.done(reading.bodies)
   }
 
-  /** The lead is lost: what is under way is of no use any more. */
+  /** Discards the cache and the reads in flight after the loss of leadership. */
   stop (): void {
     this.#readings.clear()
     this.#newest.clear()

@@ -1,14 +1,14 @@
 /**
- * The entries that move a job out of its state, and what each does to its counts. Statistics change at the commit.
+ * Writes the entries that change a job's state, and adjusts its counts. Statistics are updated at the commit.
  *
  * | the job is                          | attempts | crashes |
  * |---|---|---|
  * | released or buried by its worker    | kept     | kept    |
  * | postponed                           | - 1      | kept    |
  * | taken back: TTR over, worker lost   | kept     | + 1     |
- * | kicked out of the buried ones       | 0        | 0       |
+ * | kicked while buried                 | 0        | 0       |
  *
- * Below {@link jobCrashesLevel} nothing is postponed and no crash is counted.
+ * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted.
  */
 import { jobCrashesLevel } from '../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../pending/entries.ts'
@@ -27,7 +27,7 @@ export interface JobChangesOptions extends JobParts {
   readonly featureLevel: () => number
 }
 
-/** Each method takes a row that is not busy, and makes it so until its entry is committed. */
+/** Each method takes a row that is not busy, and keeps it busy until its entry is committed. */
 export class JobChanges {
   readonly #options: JobChangesOptions
 
@@ -78,7 +78,7 @@ export class JobChanges {
     })
   }
 
-  /** Makes a job ready whose worker has not ended its reservation. */
+  /** Makes a reserved job ready again, because its TTR has expired or its worker is gone. */
   takeBack ({ row, id, abandoned }: Reservation): void {
     const { rows, tubes, entries, histories } = this.#options
     const change: Change = { state: RowState.job, due: atOnce, token: 0 }
@@ -98,14 +98,16 @@ export class JobChanges {
     return this.#options.featureLevel() >= jobCrashesLevel
   }
 
-  /** @returns how many attempts the job gets back */
+  /** Refunds the current attempt. Returns the number of refunded attempts. */
   #postpone (row: number, change: Change): number {
     if (!this.#countsCrashes) return 0
     change.attempts = this.#options.rows().jobs!.attempts(row) - 1
     return 1
   }
 
-  /** A job that was buried is tried as often as a new one. @returns how many attempts it gets back */
+  /**
+   * Resets the counts of a buried job, so that it is retried like a new one. Returns the number of refunded attempts.
+   */
   #reset (row: number, change: Change): number {
     const rows = this.#options.rows()
     if (rows.state(row) !== RowState.buried) return 0

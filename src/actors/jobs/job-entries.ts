@@ -1,4 +1,7 @@
-/** What a leader writes about jobs: all of a turn together, in a batch for each kind of entry. A job with an entry under way is busy until the store has taken that in. */
+/**
+ * Collects the entries that the leader writes about jobs in one turn, and appends one batch per entry type. A job with
+ * an entry in flight is busy until the store has applied that entry.
+ */
 import type { Offset } from '../../base/domain/ids.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { bodyHeadBytes, finishBody } from '../../pending/body.ts'
@@ -9,7 +12,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows, RowFree } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 
-/** Of the bodies in a batch of new jobs: brokers send each other no more than 32 MiB in one piece. */
+/** Limits the bodies in a batch of new jobs, because brokers send each other at most 32 MiB at once. */
 export const putBytesMax = 24 << 20
 
 export class JobEntries {
@@ -26,7 +29,7 @@ export class JobEntries {
     this.#rows = rows
   }
 
-  /** Changes wait for the end of the turn. */
+  /** Whether entries are waiting for the end of the turn. */
   get isDue (): boolean {
     return this.#changes.count + this.#ends.count > 0
   }
@@ -60,13 +63,13 @@ export class JobEntries {
     this.#busy.wait(row, taken)
   }
 
-  /** @param token  of who ends it, or 0: asked again, the same one is told that it is done */
+  /** @param token  the token of the request, or 0; a retry with the same token is told that it has succeeded */
   end (row: number, token: number, taken: RowFree): void {
     this.#ends.finish(this.#rows().id(row), PendingStatus.ended, token)
     this.#busy.wait(row, taken)
   }
 
-  /** Appends the new jobs. @returns exclusive: they are committed once the store is there */
+  /** Appends the new jobs. Returns the batch's end offset: the jobs are committed once the store reaches it. */
   flushPuts (highestJob: number, timestampMs: number, out: Outbox): Offset {
     return this.#replica.append(
       this.#puts.frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob),

@@ -1,4 +1,4 @@
-/** What happened to jobs since this replica leads, for their statistics. The longest unchanged ones are forgotten. */
+/** Per-job statistics since this replica became the leader. The least recently changed ones are evicted. */
 export interface JobHistory {
   delayMs: number
   /** Reservations that `attempts` no longer counts: those before a kick, and postponed ones. */
@@ -24,7 +24,7 @@ export class JobHistories {
   #newer = new Map<number, JobHistory>()
   #older = new Map<number, JobHistory>()
 
-  /** @param countMax  of each of the two generations */
+  /** @param countMax  the capacity of each of the two generations */
   constructor (countMax: number) {
     this.#countMax = countMax
   }

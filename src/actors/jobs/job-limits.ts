@@ -1,14 +1,14 @@
-/** Bounds of what the leader of the jobs keeps on the JavaScript heap. Jobs themselves are outside it. */
+/** Limits on what the job leader keeps on the JavaScript heap. The jobs themselves are stored outside the heap. */
 export interface JobLimits {
-  /** Tubes with jobs. Each takes about 1 KiB. */
+  /** The maximum number of tubes with jobs. Each takes about 1 KiB. */
   readonly tubesMax: number
-  /** Each takes about 250 bytes. */
+  /** The maximum number of reservations. Each takes about 250 bytes. */
   readonly reservationsMax: number
-  /** Jobs whose statistics are kept, at least. */
+  /** Statistics are kept for at least this many jobs. */
   readonly historiesMax: number
-  /** All own ids together. They are part of each file of rows, which is built in memory. */
+  /** The maximum total size of idempotency keys. They are part of each rows file, which is built in memory. */
   readonly idempotencyKeysBytesMax: number
-  /** Bodies of new jobs that are not committed yet. */
+  /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number
 }
 

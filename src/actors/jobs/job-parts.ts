@@ -1,4 +1,4 @@
-/** What the job queue shares with the components that serve its requests. */
+/** The state that the job queue shares with the components that serve its requests. */
 import type { Rows } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'

@@ -1,15 +1,16 @@
 /**
- * The jobs of `__jobs`, as its leader runs them. Each change of a job is a record, and answered when that is committed.
+ * The job queue that the leader of `__jobs` runs. Each change of a job is a log entry, and the response is sent when
+ * that entry is committed.
  *
  * ```
  *  put, delay > 0 --> delayed --due--> ready <--put
  *                        ^               |  ^
- *                        | release       |  +-- release, kick; its time to run is over, its worker is gone
+ *                        | release       |  +-- release, kick; the TTR expires, the worker is gone
  *                        |               v  |
  *                        +---------- reserved --bury--> buried --kick--> ready
- *                                        +--delete--> gone, as from all other states
+ *                                        +--delete--> removed, as from all other states
  * ```
- * Only deadlines are in memory alone. The rules and the sequences of events behind them: docs/guides/jobs.md.
+ * Reservation deadlines are kept only in memory. docs/guides/jobs.md explains the rules and the reasons for them.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
@@ -50,17 +51,17 @@ import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
-/** Rows that are put into their tubes in one turn, when this replica begins to lead. */
+/** The rows that a new leader sorts into their tubes per turn. */
 const rowsPerTurn = 65_536
-/** Jobs that one turn kicks. */
+/** The maximum number of jobs that are kicked per turn. */
 const kicksPerTurn = 8192
-/** Reservations that one turn ends. */
+/** The maximum number of expired reservations that are ended per turn. */
 const overduePerTurn = 8192
-/** How often is looked what has become due, at least: the date may jump. */
+/** The longest time between two checks for due jobs, because the wall clock may jump. */
 const checkIntervalMsMax = 1000
-/** The soonest that it is looked again. */
+/** The shortest time between two checks. */
 const retryMs = 1
-/** When a reservation that is over, and has an entry under way, is looked at again. */
+/** The delay before an expired reservation with an entry in flight is checked again. */
 const busyMs = 100
 const openMax = 100_000
 
@@ -73,7 +74,7 @@ export interface JobsBegin extends Message {
 export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain
 
 export interface JobSettings {
-  /** The cluster's feature level, as far as this broker knows it; the highest by default. */
+  /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
   readonly featureLevel?: () => number
   readonly jobLimits?: JobLimits
 }
@@ -104,13 +105,13 @@ export class JobQueue {
   readonly #pauses: Pauses
   #store!: PendingStore
   #tubes!: Tubes<Claim>
-  /** Rows below it are in their tubes. */
+  /** The rows below this number have been sorted into their tubes. */
   #begun = 0
   #isReady = false
   readonly #open = new OpenRequests<JobRequest>()
   #now = 0
   #dateMs = 0
-  /** When {@link JobsTime} comes, by which timer; monotonic. */
+  /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
 
@@ -155,27 +156,30 @@ export class JobQueue {
     })
   }
 
-  /** Of all tubes. */
+  /** The job counts of all tubes together, or undefined until the queue is ready. */
   get counts (): JobCounts | undefined {
     return this.#isReady ? this.#tubes.counts : undefined
   }
 
-  /** Nobody waits for an answer that does not wait for a job. */
+  /** Whether no request is waiting for a response, not counting claims. */
   get isIdle (): boolean {
     return this.#open.size === 0
   }
-  /** A put or a kick is in flight, whose outcome would be unknown after a change of leader. */
+  /** Whether a put or a kick is in flight, whose outcome would be unknown after a change of leader. */
   get hasUnrepeatable (): boolean {
     return !this.#open.all.every(isRepeatable)
   }
 
-  /** Call it before each request and event, and before the store applies entries: a TTR starts when its reservation is committed. */
+  /**
+   * Call it before each request and event, and before the store applies entries: a TTR starts when its reservation is
+   * committed.
+   */
   setTime (now: number, dateMs: number): void {
     this.#now = now
     this.#dateMs = dateMs
   }
 
-  // ---- as soon as it leads for certain, and its store has taken in what stood in the log before
+  // ---- leadership: begins once the leader is established and its store has applied the earlier entries
 
   begin (store: PendingStore, out: Outbox): void {
     this.#store = store
@@ -195,12 +199,12 @@ export class JobQueue {
     else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
   }
 
-  /** The lead is lost, or the log was cut: who waits is told so. */
+  /** Rejects all waiting requests, because the leader was deposed or the log was truncated. */
   stop (out: Outbox): void {
     this.#isReady = false
     this.#begun = 0
     this.#claims.stop(out)
-    // Whether a job was put nobody knows: it must not be put again as if it was not.
+    // The outcome of a put or a kick is unknown, so its error must not invite an automatic retry.
     for (const request of this.#open.takeAll()) {
       reject(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
     }
@@ -222,7 +226,7 @@ export class JobQueue {
 
   // ---- requests
 
-  /** @param hasSpace  the disk has room for new jobs */
+  /** @param hasSpace  whether the disk has space for new jobs */
   handle (message: JobMessage, hasSpace: boolean, out: Outbox): void {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
@@ -266,7 +270,7 @@ export class JobQueue {
   }
 
   #respond (request: JobRequest, reply: Reply, out: Outbox): void {
-    // The lead was lost meanwhile: it was told so.
+    // If leadership was lost meanwhile, the request has already been rejected.
     if (this.#open.delete(request)) out.tell(request.replyTo, reply)
   }
 
@@ -291,7 +295,7 @@ export class JobQueue {
     else read()
   }
 
-  /** @param isRepeated  it was done before, by the same token */
+  /** @param isRepeated  whether an earlier request with the same token has already done it */
   #done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
     const reply = (): void =>
       this.#respond(
@@ -305,7 +309,7 @@ export class JobQueue {
         } as JobDone,
         out
       )
-    // That nothing could be done may be so here alone.
+    // A deposed leader may have stale state, so confirm leadership before reporting failure.
     if (isDone) reply()
     else this.#confirm(out, reply)
   }
@@ -324,7 +328,7 @@ export class JobQueue {
     const { id, token, to } = request
     const { rows, outcomes } = this.#store
     const row = rows.find(id)
-    // Who is not told that it is done asks again.
+    // This may be the retry of a delete whose response was lost.
     if (row === -1) {
       return this.#repeated(
         request,
@@ -348,7 +352,7 @@ export class JobQueue {
     out.turnEnd()
   }
 
-  /** Somebody wants to end a reservation that is over. */
+  /** Responds to a request for a reservation that has ended. It succeeds only if its token ended the reservation. */
   #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
     const wasDone = isDone && request.token !== 0
     this.#done(request, wasDone, out, wasDone)
@@ -362,7 +366,7 @@ export class JobQueue {
       return this.#done(request, false, out)
     }
     this.#reservations.extend(reservation, this.#deadlineOf(row))
-    // If another replica leads by now, its deadline is another one.
+    // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
     this.#confirm(out, () => {
       const isHeld = this.#reservations.of(row) === reservation && reservation.abandoned === undefined
       if (!isHeld || this.#busy.has(row)) return this.#extend(request, out)
@@ -380,7 +384,7 @@ export class JobQueue {
     else this.#kick({ request, count: 0, from: tube?.counts.buried === 0 ? 'delayed' : 'buried' }, out)
   }
 
-  /** A piece in each turn, as there may be millions. */
+  /** Kicks a limited number of jobs per turn, because there may be millions. */
   #kick (kick: Kick, out: Outbox): void {
     const { request } = kick
     const wanted = Math.min(kicksPerTurn, request.limit - kick.count)
@@ -420,7 +424,10 @@ export class JobQueue {
     }
   }
 
-  /** The worker is gone. The response waits for the commit, so the request is repeated if the leader changes before. */
+  /**
+   * Releases the jobs of a lost worker. The response waits for the commit, so the request is retried if the leader
+   * changes first.
+   */
   #abandon (request: AbandonJobs, out: Outbox): void {
     for (const token of request.tokens) {
       this.#reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
@@ -428,7 +435,7 @@ export class JobQueue {
     }
     this.#processDue(out)
     const held = request.tokens.flatMap(token => this.#reservations.with(token))
-    // If another replica leads by now, it does not know that.
+    // Confirm leadership, because a newer leader would not know that the worker is gone.
     if (held.length === 0) return this.#confirm(out, () => this.#done(request, true, out))
     const inFlight = held.filter(({ row }) => this.#busy.has(row))
     let open = inFlight.length
@@ -440,7 +447,7 @@ export class JobQueue {
     }
   }
 
-  /** Nothing can be written at this moment: here it can in a moment, or another one leads. */
+  /** Rejects a request because the leader cannot append now. A retry reaches either this leader or its successor. */
   #fail (request: JobRequest, out: Outbox): void {
     this.#reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
@@ -450,7 +457,7 @@ export class JobQueue {
     reject(request, errorCode, out)
   }
 
-  /** Somebody else works on the job: until that is over nobody picks it. */
+  /** Takes a busy job out of its tube's order until the job is free, so that it is not picked. */
   #setAside (row: number): void {
     this.#tubes.pick(row)
     this.#busy.wait(row, (outcome, out) => {
@@ -458,11 +465,11 @@ export class JobQueue {
     })
   }
 
-  // ---- what the store takes in
+  // ---- callbacks of the store
 
-  /** A job is new, or another one than before. Whoever waits for it is told after this. */
+  /** Called when a job was added or changed, before the requests that wait for it are resumed. */
   set (row: number, out: Outbox): void {
-    // Its turn comes while this replica begins to lead.
+    // A new leader is still sorting rows into tubes, and will reach this row later.
     if (!this.#isReady && row >= this.#begun) return
     const isNew = this.#tubes.isNew(row)
     const tube = this.#place(row, out)
@@ -484,18 +491,18 @@ export class JobQueue {
     this.#tubes.drop(tube)
   }
 
-  /** Whether the store may give a row that is not busy another number: only its tube refers to it. */
+  /** Whether the store may renumber a row that is not busy, which requires that only its tube refers to it. */
   canMove (row: number): boolean {
     if (!this.#isReady) return this.#begun === 0
     return this.#tubes.isInOrder(row) && !this.#views.isReading
   }
 
-  /** The store has moved the columns of a job; `from` is free. */
+  /** Called when the store has moved a job to another row number. `from` is now free. */
   moved (from: number, to: number): void {
     if (this.#isReady) this.#tubes.move(from, to)
   }
 
-  /** The store has fewer row numbers than before. */
+  /** Called when the store uses fewer row numbers than before. */
   shrunk (): void {
     if (this.#isReady) this.#tubes.resize()
   }
@@ -512,14 +519,14 @@ export class JobQueue {
     return tube
   }
 
-  /** Monotonic. */
+  /** Returns the monotonic deadline of a reservation that begins now. */
   #deadlineOf (row: number): number {
     return this.#now + this.#store.rows.jobs!.ttrMs(row)
   }
 
   // ---- turns and time
 
-  /** The store or the others have gone on: some can be answered. */
+  /** Sends the responses that have become possible because the store advanced or followers confirmed the leader. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#store.end, out)
@@ -527,10 +534,11 @@ export class JobQueue {
     this.#processDue(out)
   }
 
-  /** All requests of the turn are here: what they come to leaves as one batch of each kind. */
+  /** Called after the last request of a turn. Appends the resulting entries, one batch per entry type. */
   endTurn (out: Outbox): void {
     if (!this.#isReady) return
-    // The log may have failed since the requests came, or the lead be handed over: what they come to is written in a moment, or never.
+    // The log may have failed or a leadership transfer begun since the requests arrived. Their entries are then
+    // appended later, or never.
     if (this.#replica.canAppend) {
       this.#claims.advance(out)
       this.#newJobs.flush(this.#dateMs, out)
@@ -562,9 +570,9 @@ export class JobQueue {
     if (this.#isReady) this.#processDue(out)
   }
 
-  /** Does what is due by now, and sees to it that the next thing is not missed. */
+  /** Processes everything that is due, and sets the timer for the next due time. */
   #processDue (out: Outbox): void {
-    // What is due waits until something can be written about it.
+    // Due work waits until the leader can append its entries.
     if (!this.#isReady || !this.#replica.canAppend) return
     for (const tube of this.#tubes.due(this.#dateMs)) {
       this.#claims.markReady(tube, out)
@@ -576,7 +584,7 @@ export class JobQueue {
       next !== undefined && next.rank <= this.#now && left-- > 0;
       next = this.#reservations.next
     ) {
-      // A job that is being finished or carried, or whose claim has no response yet, is looked at again soon.
+      // A job that is being finished or relocated, or whose claim has no response yet, is checked again soon.
       this.#reservations.extend(next, this.#now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }

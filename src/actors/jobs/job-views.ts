@@ -1,4 +1,4 @@
-/** What can be seen of jobs and tubes. */
+/** Serves the read-only requests about jobs and tubes. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { createdMsOf } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
@@ -10,15 +10,15 @@ import type { JobParts } from './job-parts.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
-/** An edge that has said nothing for so long is gone. */
+/** An edge (a source of {@link UseTubes}) that has sent no report for this long is considered gone. */
 const edgeMsMax = 60_000
-/** In one answer. */
+/** The limits of one response. */
 const foundMax = 1000
 const foundBytesMax = 1 << 20
-/** Those of all tubes are in one order, so that it can take long to find those of one. */
+/** The reservations that one request scans. All tubes share one heap, so finding those of one tube can take long. */
 const reservationsMax = 100_000
 
-/** Ready jobs that are looked at to find the oldest of each tube: in one answer, and of one tube. */
+/** The ready jobs that are examined to find each tube's oldest one: per response, and per tube. */
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
@@ -28,7 +28,7 @@ export interface JobViewsOptions extends JobParts {
 
 export class JobViews {
   readonly #options: JobViewsOptions
-  /** What each said last, and when. */
+  /** The last report of each edge, and when it arrived. */
   readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
   #readings = 0
 
@@ -36,12 +36,12 @@ export class JobViews {
     this.#options = options
   }
 
-  /** Bodies are being read by the numbers of their rows. */
+  /** Whether a read of bodies is in flight, which refers to rows by their numbers. */
   get isReading (): boolean {
     return this.#readings > 0
   }
 
-  /** The tubes are others now: edges say again which they use. */
+  /** Resets the state for a new leader's tubes. The edges report again which tubes they use. */
   begin (): void {
     this.#edges.clear()
     this.#readings = 0
@@ -109,11 +109,11 @@ export class JobViews {
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
-    // When they were put stands in their bodies.
+    // The creation time of a job is stored in its body.
     bodies.read(found, store(), out, read => {
       this.#readings--
       const isRead = found.every((_, index) => read[index] !== undefined)
-      // A file may be gone because its jobs have ended or were carried meanwhile.
+      // A file may have been deleted because its jobs have ended or were relocated meanwhile.
       const hasLeft = (row: number, index: number): boolean =>
         rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
       if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
@@ -134,7 +134,7 @@ export class JobViews {
     })
   }
 
-  /** The jobs that leave a state of a tube first, as many as one answer can hold. */
+  /** Returns the jobs of a tube that will leave the given state first, as many as fit into one response. */
   #first (name: string, state: JobState, limit: number): number[] {
     const { rows } = this.#options.store()
     const tube = this.#options.tubes().find(name)
@@ -193,7 +193,7 @@ export class JobViews {
 
 const noBody = new Uint8Array(0)
 
-/** Avoids sorting all tubes: each scrape of the metrics asks for the first few. */
+/** Returns the first tubes by name without sorting all of them, because each metrics scrape requests the first few. */
 function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
   const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
   let first: T[] = []

@@ -1,9 +1,10 @@
 /**
- * What the leader of `__jobs` is asked about jobs. An answer comes when what was asked for is committed; a read is answered once others have
- * confirmed that this replica leads. With an error nothing is known of what was asked for: ask again, with the same token.
+ * The requests that the leader of `__jobs` serves, and its responses. A write gets its response when it is committed,
+ * and a read once other replicas have confirmed the leader. After an error the outcome is unknown, and the requester
+ * retries with the same token.
  *
- * A *token* stands for one reservation of one or more jobs, and is chosen by who asks: a new one for each, unique among all brokers and their
- * runs. Only who names it ends the reservation.
+ * A *token* identifies one reservation of one or more jobs. The requester chooses a new token for each reservation,
+ * unique across all brokers and their restarts. Only a request with that token can finish the reservation.
  */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
@@ -12,23 +13,23 @@ export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 
 /** beanstalkd's limit. */
 export const ttrMsMax = 1000 * (2 ** 32 - 1)
-/** In UTF-8: what the log has room for. */
+/** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */
 export const idempotencyKeyBytesMax = 255
 
 export interface NewJob {
   readonly tube: string
-  /** The smallest goes first; a uint32. */
+  /** A uint32. Lower values go first. */
   readonly priority: number
   readonly delayMs: number
-  /** How long a worker may have the job without a sign of life; 1 to {@link ttrMsMax}. */
+  /** The time to run: how long a worker may hold the job without extending it. From 1 to {@link ttrMsMax}. */
   readonly ttrMs: number
-  /** Unique in its tube, up to 255 bytes: while there is such a job, no other one is put. '': none. */
+  /** The idempotency key, up to 255 bytes, or '' for none. While the tube has a job with this key, no other is put. */
   readonly ownId: string
-  /** Borrowed. */
+  /** The bytes are borrowed. */
   readonly body: Uint8Array
 }
 
-/** Answered with {@link JobsPut}: all are stored, or with an error none. */
+/** Stores either all of the jobs or none. The response is {@link JobsPut}. */
 export interface PutJobs extends Request {
   readonly kind: 'put-jobs'
   readonly jobs: readonly NewJob[]
@@ -37,20 +38,25 @@ export interface JobsPut extends Reply {
   readonly kind: 'jobs-put'
   readonly errorCode: number
   readonly ids: readonly number[]
-  /** Indexes of the jobs that were there before, by their own ids. */
+  /** The indexes of the jobs whose idempotency keys already existed. */
   readonly known: readonly number[]
 }
 
-/** Answered with {@link JobsClaimed} as soon as there are jobs, when it is told to {@link EndClaim}, or when its time is up. */
+/**
+ * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an {@link EndClaim},
+ * or when `waitMs` has passed.
+ */
 export interface ClaimJobs extends Request {
   readonly kind: 'claim-jobs'
   readonly tubes: readonly string[]
   readonly limit: number
   readonly token: number
-  /** 0: it does not wait. */
+  /** How long to wait for a job. With 0, the claim does not wait. */
   readonly waitMs: number
 }
-/** Reserves this job, in whatever state it is but reserved. Answered with {@link JobsClaimed}: the job, or nothing. */
+/**
+ * Reserves one specific job, unless it is already reserved. The response is {@link JobsClaimed}, which may be empty.
+ */
 export interface ClaimJob extends Request {
   readonly kind: 'claim-job'
   readonly id: number
@@ -66,27 +72,29 @@ export interface ClaimedJob {
   readonly tube: string
   readonly priority: number
   readonly ttrMs: number
-  /** How often it was reserved since it was put, or since it was last kicked out of the buried ones; this time included. */
+  /** How often the job was reserved, including this time, since it was put or last kicked while buried. */
   readonly attempts: number
-  /** How many of these ended by the TTR or a lost worker. Leaders of earlier versions leave it out. */
+  /** How many of the attempts ended by the TTR or a lost worker. Leaders of earlier versions omit it. */
   readonly crashes?: number
-  /** Borrowed. */
+  /** The bytes are borrowed. */
   readonly body: Uint8Array
 }
-/** The claim with this token is to be answered now. It may bring jobs all the same. */
+/** Ends the wait of the claim with this token. Its response may still contain jobs. */
 export interface EndClaim extends Message {
   readonly kind: 'end-claim'
   readonly token: number
-  /** The client is gone: a claim that has no response yet brings no jobs. Jobs of an earlier response stay reserved. */
+  /**
+   * The client is gone, so a claim without a response yet returns no jobs. Jobs of an earlier response stay reserved.
+   */
   readonly isAbandoned?: boolean
 }
 
 /**
- * Ends a reservation, or moves a job that nobody has. Answered with {@link JobDone}.
+ * Ends a reservation, or moves an unreserved job. The response is {@link JobDone}.
  *
  * | token | the job must be |
  * |---|---|
- * | above 0 | reserved with it |
+ * | above 0 | reserved with this token |
  * | 0 | not reserved; to make it ready it must be delayed or buried |
  */
 export interface FinishJob extends Request {
@@ -94,14 +102,14 @@ export interface FinishJob extends Request {
   readonly id: number
   readonly token: number
   readonly to: 'deleted' | 'ready' | 'buried'
-  /** Before it is ready. */
+  /** The delay before the job becomes ready. */
   readonly delayMs: number
-  /** -1: it keeps its own. */
+  /** The new priority, or -1 to keep the current one. */
   readonly priority: number
-  /** A reserved job that becomes ready gets its attempt back. */
+  /** Whether a reserved job that becomes ready gets its attempt back. */
   readonly postpone?: boolean
 }
-/** Gives a reservation its whole time again. Answered with {@link JobDone}. */
+/** Restarts the TTR of a reservation. The response is {@link JobDone}. */
 export interface ExtendJob extends Request {
   readonly kind: 'extend-job'
   readonly id: number
@@ -110,21 +118,30 @@ export interface ExtendJob extends Request {
 export interface JobDone extends Reply {
   readonly kind: 'job-done'
   readonly errorCode: number
-  /** False: the job is gone, or not in the state that it must be in; nothing has changed. */
+  /** False if the job is gone or not in the required state, in which case nothing has changed. */
   readonly isDone: boolean
-  /** It was done before, by the same token. */
+  /** Whether an earlier request with the same token has already done it. */
   readonly isRepeated: boolean
 }
 
-/** The worker is gone: whatever is reserved with these tokens, or would be, is ready again. Answered with {@link JobDone}. */
+/**
+ * Reports that a worker is gone. The jobs that are reserved or being reserved with these tokens become ready again. The
+ * response is {@link JobDone}.
+ */
 export interface AbandonJobs extends Request {
   readonly kind: 'abandon-jobs'
   readonly tokens: readonly number[]
-  /** The worker never got the jobs, or its broker stops: they get their attempt back. Otherwise each counts a crash. */
+  /**
+   * Set if the worker never got the jobs or its broker is stopping. The jobs then get their attempt back; otherwise
+   * each counts a crash.
+   */
   readonly postpone?: boolean
 }
 
-/** Makes buried jobs of the tube ready, the first ones first; delayed ones if none is buried. Answered with {@link JobsKicked}. */
+/**
+ * Makes a tube's buried jobs ready, oldest first, or its delayed jobs if none is buried. The response is
+ * {@link JobsKicked}.
+ */
 export interface KickJobs extends Request {
   readonly kind: 'kick-jobs'
   readonly tube: string
@@ -136,14 +153,17 @@ export interface JobsKicked extends Reply {
   readonly count: number
 }
 
-/** Looks at a job by its id, or at those that leave a state of a tube first. Answered with {@link JobFound}. */
+/** Finds a job by its id, or the jobs of a tube that will leave a state first. The response is {@link JobFound}. */
 export interface FindJob extends Request {
   readonly kind: 'find-job'
-  /** 0: by the tube and state. */
+  /** The job's id, or 0 to search by tube and state. */
   readonly id: number
   readonly tube: string
   readonly state: JobState
-  /** By tube and state: how many. There can be fewer in the answer, so that it stays small, but not none. */
+  /**
+   * The number of jobs to find by tube and state. The response may have fewer to stay small, but at least one if any
+   * exist.
+   */
   readonly limit: number
   /** Whether the bodies are wanted. */
   readonly withBody: boolean
@@ -156,29 +176,32 @@ export interface JobFound extends Reply {
 export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly state: JobState
   readonly createdMs: number
-  /** As it was put or released with. */
+  /** The delay that the job was put or released with. */
   readonly delayMs: number
-  /** Until a delayed job is due, or a reservation ends; 0 in other states, and if that has passed. */
+  /**
+   * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
+   * passed.
+   */
   readonly remainingMs: number
-  /** How often it was reserved at all; of the times before it was kicked, only those are known that this replica has led. */
+  /** The total number of reservations. Those before a kick are known only if they happened under this leader. */
   readonly reserves: number
-  /** Since this replica leads. */
+  /** This count and the next three start when this replica becomes the leader. */
   readonly timeouts: number
   readonly releases: number
   readonly buries: number
   readonly kicks: number
-  /** Borrowed; empty where it was not wanted. */
+  /** The bytes are borrowed. Empty if the body was not requested. */
   readonly body: Uint8Array
 }
 
-/** No further job of the tube is given out for this long. Answered with {@link JobDone}: false where there is no such tube. */
+/** Stops handing out the tube's jobs for `pauseMs`. The response is {@link JobDone}, with false for an unknown tube. */
 export interface PauseTube extends Request {
   readonly kind: 'pause-tube'
   readonly tube: string
   readonly pauseMs: number
 }
 
-/** Answered with {@link TubesListed}: one tube, or with '' all that there are, but no more than `limit`. */
+/** Lists one tube, or up to `limit` tubes if `tube` is ''. The response is {@link TubesListed}. */
 export interface ListTubes extends Request {
   readonly kind: 'list-tubes'
   readonly tube: string
@@ -187,43 +210,47 @@ export interface ListTubes extends Request {
 export interface TubesListed extends Reply {
   readonly kind: 'tubes-listed'
   readonly errorCode: number
-  /** By name. */
+  /** The tubes, sorted by name. */
   readonly tubes: readonly TubeCounts[]
-  /** Tubes beyond the limit. */
+  /** The number of tubes beyond the limit. */
   readonly omitted: number
 }
 export interface TubeCounts {
   readonly name: string
-  /** Ready ones with a priority below 1024. */
+  /** The number of ready jobs with a priority below 1024. */
   readonly urgent: number
   readonly ready: number
   readonly delayed: number
   readonly reserved: number
   readonly buried: number
-  /** How long the job that is ready for longest has been so, since this replica leads, to the second. Of many, one of those that go next. */
+  /**
+   * How long the oldest ready job has been ready under this leader, to the second. In a large tube, only jobs near the
+   * front are examined.
+   */
   readonly oldestReadyMs: number
-  /** Claims that wait for it. */
+  /** The number of claims that wait for this tube. */
   readonly waiting: number
-  /** Connections, as {@link UseTubes} said. */
+  /** The connections that use or watch the tube, as reported by {@link UseTubes}. */
   readonly using: number
   readonly watching: number
-  /** Since this replica leads. */
+  /** This count and the next three start when this replica becomes the leader. */
   readonly put: number
   readonly deleted: number
   readonly timeouts: number
   readonly pauses: number
-  /** 0: it is not paused. */
+  /** The length of the current pause, or 0 if the tube is not paused. */
   readonly pauseMs: number
   readonly pauseLeftMs: number
 }
 
 /**
- * An edge says which tubes its connections use and watch: so a tube without jobs exists as long as somebody refers to it. All of them each time;
- * those of an edge that has not said so for a minute are forgotten.
+ * Reports which tubes the connections of an edge (an actor that serves job clients) use and watch, so that an empty
+ * tube exists as long as a connection refers to it. Each report is complete and replaces the previous one. A report
+ * expires after a minute.
  */
 export interface UseTubes extends Message {
   readonly kind: 'use-tubes'
-  /** Of the edge: another one in each life. */
+  /** The id of the edge, which differs in each incarnation. */
   readonly from: ActorId
   readonly tubes: ReadonlyArray<readonly [name: string, using: number, watching: number]>
 }
@@ -241,10 +268,13 @@ export type JobRequest =
   ListTubes
 export type JobMessage = JobRequest | EndClaim | UseTubes
 
-/** Whether it comes to the same if it is asked twice. Jobs would be put again, and after the buried ones the delayed ones would be kicked. */
+/**
+ * Whether a request is idempotent. A repeated put would store its jobs twice, and a repeated kick would go on from the
+ * buried jobs to the delayed ones.
+ */
 export const isRepeatable = ({ kind }: Pick<Message, 'kind'>): boolean => kind !== 'put-jobs' && kind !== 'kick-jobs'
 
-/** What a request that is refused is answered with, besides the error. */
+/** The fields of the response to a rejected request, apart from the error code. */
 const rejections = {
   'put-jobs': { kind: 'jobs-put', ids: [], known: [] },
   'claim-jobs': { kind: 'jobs-claimed', jobs: [] },

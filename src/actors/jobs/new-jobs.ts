@@ -1,8 +1,9 @@
 /**
- * Puts jobs: those of a turn leave as one batch. While a tube has a job with an own id, in whatever state, no second one with this id is put.
+ * Stores new jobs, in one batch per turn. While a tube has a job with an idempotency key, in any state, no second job
+ * with that key is put. A `put` with such a key can therefore be retried.
  *
- * So a `put` with an own id can be asked again. Whether there is such a job is said only when no entry about it is under way, and when this
- * replica leads for certain: the job may have ended under another leader.
+ * A duplicate is reported only when the existing job has no entry in flight and leadership is confirmed, because the
+ * job may have ended under another leader.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -12,35 +13,35 @@ import { putBytesMax } from './job-entries.ts'
 import type { JobParts } from './job-parts.ts'
 import type { NewJob, PauseTube, PutJobs } from './messages.ts'
 
-/** What stands in the log as due of a job that is ready at once: no clock that jumps makes it wait. */
+/** The due time that is stored for a job that is ready at once, so that no clock jump can delay it. */
 export const atOnce = 0
-/** About what the entry of a job takes besides its body, tube and own id. */
+/** The approximate size of a job's entry without its body, tube and idempotency key. */
 const entryBytes = 64
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 
-/** Names a job by its own id, which is unique in its tube. */
+/** Combines a tube and an idempotency key, which is unique only within its tube. */
 const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
-/** What was put. */
+/** The result of a put. */
 export interface Put {
   readonly request: PutJobs | PauseTube
   readonly ids: readonly number[]
-  /** Indexes of the jobs that were there before. */
+  /** The indexes of the jobs that already existed. */
   readonly known: readonly number[]
 }
 interface PutInFlight extends Put {
   readonly newJobs: number
   readonly newTubes: number
   readonly bytes: number
-  /** Exclusive: it is committed once the store is there. */
+  /** The end offset of the put's batch. The put is committed once the store reaches it. */
   end: number
-  /** Own ids of new jobs, see {@link scopedKey}. */
+  /** The idempotency keys of the new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]
 }
 
 export interface NewJobsOptions extends JobParts {
-  /** Knows on every replica the highest number that a job was ever given. */
+  /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
   readonly respond: (put: Put, out: Outbox) => void
@@ -51,27 +52,27 @@ export class NewJobs {
   readonly #options: NewJobsOptions
   #ofTurn: PutInFlight[] = []
   #inFlight: PutInFlight[] = []
-  /** New jobs that the store has not taken in. */
+  /** The number of new jobs that the store has not applied yet. */
   #count = 0
-  /** At most so many tubes begin with these jobs. */
+  /** An upper bound for the number of tubes that those jobs create. */
   #tubes = 0
   /** The size of all puts that are not committed, including those that wait for another one. */
   #bytes = 0
-  /** By own ids of new jobs under way: requests that put the same one. */
+  /** For each idempotency key of a new job in flight, the waiting requests that put the same key. */
   readonly #waiting = new Map<string, Array<() => void>>()
 
   constructor (options: NewJobsOptions) {
     this.#options = options
   }
 
-  /** New jobs wait for the end of the turn. */
+  /** Whether new jobs are waiting for the end of the turn. */
   get isDue (): boolean {
     return this.#ofTurn.length > 0
   }
 
   /**
-   * @param hasSpace  the disk has room for new jobs
-   * @param jobs     the request's own, or copies of them
+   * @param hasSpace  whether the disk has space for new jobs
+   * @param jobs      the request's jobs, or copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
     const { replica, store, entries, bodies, confirm, state, respond, reject } = this.#options
@@ -84,7 +85,7 @@ export class NewJobs {
       : !replica.canAppend
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
       : this.#limitError(jobs, newTubes)
-    // Jobs that are there need no room.
+    // A request whose jobs all exist already writes nothing, so it is not rejected.
     if (
       problem !== ErrorCode.NONE &&
       !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findByKey(tube, ownId) !== -1)
@@ -92,7 +93,7 @@ export class NewJobs {
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs)
     if (waiting !== undefined) {
-      // Their bodies are borrowed for this turn alone.
+      // The bodies are borrowed for this turn only, so they must be copied.
       const own = jobs.map(job => ({ ...job, body: job.body.slice() }))
       this.#bytes += allBytes
       return waiting(() => {
@@ -145,7 +146,7 @@ export class NewJobs {
     out.turnEnd()
   }
 
-  /** Returns an upper bound: a new tube counts again if a job of another one stands between its jobs. */
+  /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */
   #newTubesOf (jobs: readonly NewJob[]): number {
     const table = this.#options.store().rows.jobs!
     let count = 0
@@ -195,10 +196,10 @@ export class NewJobs {
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }
 
-  /** Returns how to wait if an entry about one of the jobs with these own ids is under way. */
+  /** Returns a function to wait with if one of the jobs' idempotency keys has an entry in flight. */
   #waitingFor (jobs: readonly NewJob[]): ((again: () => void) => void) | undefined {
     const { busy, store } = this.#options
-    // The last ones first: when they are free, those before them are, too.
+    // Search from the end: once the last key is free, the earlier ones are free too.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
@@ -214,7 +215,7 @@ export class NewJobs {
     return undefined
   }
 
-  /** The turn is over, or its batch is full. */
+  /** Appends the new jobs, at the end of the turn or when the batch is full. */
   flush (dateMs: number, out: Outbox): void {
     if (this.#ofTurn.length === 0) return
     const { replica, entries, state } = this.#options
@@ -227,7 +228,7 @@ export class NewJobs {
     this.#ofTurn = []
   }
 
-  /** @param end  exclusive: the store has taken this in */
+  /** @param end  the exclusive offset up to which the store has applied the log */
   advance (end: number, out: Outbox): void {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
       const put = this.#inFlight.shift()!

@@ -1,34 +1,34 @@
 /**
- * The bodies of the newest jobs, one behind the other in a few large pieces of memory: so a body costs no object of its own. The oldest piece is
- * forgotten first, and any piece whose jobs are all gone.
+ * Caches the bodies of the newest jobs back to back in a few large buffers (pieces), so that a body needs no object of
+ * its own. The oldest piece is evicted first, and a piece is also freed when all its jobs have ended.
  */
 interface Piece {
   readonly memory: Uint8Array
-  /** Of the first job; the others follow without a gap. */
+  /** The id of the first job. The other ids are consecutive. */
   readonly firstId: number
   /** Where the body of each job ends. */
   readonly ends: number[]
-  /** Jobs that are not gone. */
+  /** The number of jobs that have not ended. */
   count: number
 }
 
-/** Empty bodies never fill a piece, and each takes a place in its `ends`. */
+/** Limits the length of `ends`, because empty bodies would never fill a piece. */
 const pieceJobsMax = 8192
 
 export class NewestBodies {
   readonly #bytesMax: number
   readonly #pieceBytes: number
-  /** Oldest first; the last one takes new bodies. */
+  /** The pieces, oldest first. New bodies go into the last one. */
   #pieces: Piece[] = []
   #bytes = 0
 
-  /** @param pieceBytes  a larger body has a piece of its own */
+  /** @param pieceBytes  the size of a piece; a larger body gets a piece of its own */
   constructor (bytesMax: number, pieceBytes: number) {
     this.#bytesMax = bytesMax
     this.#pieceBytes = pieceBytes
   }
 
-  /** @param id  above those of all jobs before it */
+  /** @param id  must be higher than all earlier ids */
   add (id: number, body: Uint8Array): void {
     let piece = this.#pieces.at(-1)
     if (piece === undefined || !takes(piece, id, body.length)) piece = this.#begin(id, body.length)
@@ -38,7 +38,7 @@ export class NewestBodies {
     piece.count++
   }
 
-  /** Returns undefined for a job that is forgotten. What it returns stays as it is for as long as somebody holds it. */
+  /** Returns the body, or undefined if it is not cached. The returned bytes are never overwritten. */
   get (id: number): Uint8Array | undefined {
     const piece = this.#find(id)
     if (piece === undefined) return undefined
@@ -46,7 +46,7 @@ export class NewestBodies {
     return piece.memory.subarray(index === 0 ? 0 : piece.ends[index - 1]!, piece.ends[index]!)
   }
 
-  /** The job is gone. Called once. */
+  /** Call it once when the job has ended. */
   remove (id: number): void {
     const piece = this.#find(id)
     if (piece !== undefined && --piece.count === 0 && piece !== this.#pieces.at(-1)) {

@@ -1,4 +1,4 @@
-/** Requests that have no answer yet. */
+/** The requests that have no response yet. */
 import { NumberMap } from '../../base/collections/number-map.ts'
 import type { Request } from '../../runtime/actor.ts'
 
@@ -16,12 +16,12 @@ export class OpenRequests<R extends Request> {
     this.#requests.set(keyOf(request), request)
   }
 
-  /** It is being answered. @returns false: it was before */
+  /** Removes a request that is about to get its response. Returns false if it already got one. */
   delete (request: R): boolean {
     return this.#requests.delete(keyOf(request))
   }
 
-  /** Returns all of them: they are being answered. */
+  /** Removes and returns all requests. The caller must respond to them. */
   takeAll (): R[] {
     const requests = this.all
     this.#requests.clear()

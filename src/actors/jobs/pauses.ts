@@ -1,4 +1,6 @@
-/** Pauses of tubes. Each is a row, so that it is replicated like a job. A request is answered after its own commit. */
+/**
+ * Pauses tubes. Each pause is a row, so it is replicated like a job. A request gets its response after its own commit.
+ */
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
@@ -13,13 +15,13 @@ export interface PausesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly newJobs: NewJobs
   readonly done: (request: PauseTube, isDone: boolean, out: Outbox) => void
-  /** Refuses a request because the log takes no entries now. */
+  /** Rejects a request because the leader cannot append now. */
   readonly fail: (request: PauseTube, out: Outbox) => void
 }
 
 export class Pauses {
   readonly #options: PausesOptions
-  /** By tube: requests that wait until the row of an earlier one is committed. */
+  /** For each tube, the requests that wait until the row of an earlier request is committed. */
   readonly #waiting = new Map<string, PauseTube[]>()
   #nextId = firstId
 
@@ -50,14 +52,14 @@ export class Pauses {
     out.turnEnd()
   }
 
-  /** A pause with this id exists. */
+  /** Records the id of an existing pause, so that it is not assigned again. */
   seen (id: number): void {
     this.#nextId = Math.max(this.#nextId, id + 1)
   }
 
   /**
-   * The new row of this request is committed. Call it only after the store has applied the row: an entry that is
-   * written meanwhile would be taken for committed with it.
+   * Responds to a request whose new row is committed. Call it only after the store has applied the row. Otherwise an
+   * entry written meanwhile would be treated as committed along with the row.
    */
   stored (request: PauseTube, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!

@@ -48,7 +48,7 @@ export class PendingJobs extends Pending {
         if (this.#isServing) this.#queue.received(event, out)
         break
       case 'pending-retry':
-        // Jobs that could not be carried have kept their places in their tubes.
+        // Jobs that could not be relocated have kept their places in their tubes.
         this.resume(out, now)
         break
       default:
@@ -98,7 +98,7 @@ export class PendingJobs extends Pending {
   }
 
   protected compact (out: Outbox): void {
-    // During a hand-over the queue no longer follows the store.
+    // During a leadership transfer, the queue no longer follows the store.
     if (this.isReady && !this.#isServing) return
     const queue = this.#queue
     this.moveRows({ canMove: row => queue.canMove(row), moved: (from, to) => queue.moved(from, to) }, out)
@@ -110,7 +110,10 @@ export class PendingJobs extends Pending {
     super.stop(out)
   }
 
-  /** The queue needs ReadIndex. A leader that hands over loses its role before it is told that it was deposed. */
+  /**
+   * Whether the queue may serve requests, for which it needs ReadIndex. During a leadership transfer, the replica loses
+   * its role before this object is notified.
+   */
   get #isServing (): boolean {
     return this.isReady && this.replica.role === 'leader'
   }
@@ -120,7 +123,7 @@ export class PendingJobs extends Pending {
   }
 
   #ask (message: JobMessage, out: Outbox): void {
-    // Jobs that are reserved and released again would fill the disk, and then none could be deleted.
+    // Reserving and releasing jobs could fill the disk completely, and then no job could be deleted.
     const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
     if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     else if (lacksSpace) reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)

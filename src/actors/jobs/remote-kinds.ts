@@ -1,4 +1,4 @@
-/** What other brokers may ask the leader of `__jobs`, and what it answers, field by field: none of it is believed before it was looked at. */
+/** The schemas of the job requests and responses that brokers exchange. Every field is validated before it is used. */
 import {
   type Guard,
   integerOf,
@@ -43,14 +43,14 @@ import type {
 
 type RemoteReply = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed
 
-/** More than anybody asks for at once: what is longer is garbage. */
+/** No real request has a longer list, so a longer one is treated as malformed. */
 const listMax = 1_000_000
 const isCount = integerOf(0)
 const mayCount = optional(isCount)
 const mayFlag = optional(isBoolean)
 const isId = integerOf(1)
 const isUint32 = integerOf(0, 2 ** 32 - 1)
-/** In bytes of UTF-8 it may have 200, which the leader's log has room for. */
+/** A tube name has at most 200 bytes of UTF-8, which fits into a log entry. */
 const isTube: Guard<string> = (value): value is string =>
   typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= 200
 const isTubeOrNone: Guard<string> = (value): value is string => value === '' || isTube(value)

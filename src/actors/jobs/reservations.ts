@@ -1,11 +1,14 @@
-/** Which jobs workers have, and until when. Deadlines are in memory alone: a new leader gives each reservation its whole time again. */
+/**
+ * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader gives each reservation its
+ * full TTR again.
+ */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 
 export interface Reservation extends HeapItem {
   readonly row: number
   readonly token: number
-  /** Its worker is gone. `postponed`: the job is not to blame, and gets its attempt back. */
+  /** Set if the worker is gone. With `postponed`, the job is not at fault and gets its attempt back. */
   abandoned: 'lost' | 'postponed' | undefined
 }
 
@@ -14,7 +17,7 @@ const none: readonly Reservation[] = []
 export class Reservations {
   readonly #byRow = new NumberMap<Reservation>()
   readonly #byToken = new NumberMap<Reservation[]>()
-  /** By their deadlines, in monotonic milliseconds. */
+  /** The reservations ordered by deadline, in monotonic milliseconds. */
   readonly #deadlines = new Heap<Reservation>()
 
   get count (): number {
@@ -24,7 +27,7 @@ export class Reservations {
     return this.#deadlines.first
   }
 
-  /** All of them, the next one to end first. */
+  /** Returns all reservations, earliest deadline first. */
   inOrder (): Iterable<Reservation> {
     return this.#deadlines.inOrder()
   }
@@ -33,12 +36,12 @@ export class Reservations {
     return this.#byRow.get(row)
   }
 
-  /** Those of one claim. */
+  /** Returns the reservations of one claim. */
   with (token: number): readonly Reservation[] {
     return this.#byToken.get(token) ?? none
   }
 
-  /** One that goes on keeps its deadline. */
+  /** Records a reservation. An existing reservation with the same token keeps its deadline. */
   set (row: number, id: number, token: number, deadlineMs: number): void {
     const known = this.#byRow.get(row)
     if (known?.token === token) return
@@ -57,7 +60,7 @@ export class Reservations {
     this.#deadlines.add(reservation)
   }
 
-  /** The jobs of this claim are overdue from now on. */
+  /** Expires the reservations of a claim immediately. */
   abandon (token: number, how: 'lost' | 'postponed'): void {
     for (const reservation of this.with(token)) {
       if (reservation.abandoned !== 'postponed') reservation.abandoned = how
@@ -65,7 +68,7 @@ export class Reservations {
     }
   }
 
-  /** The worker gets the jobs of this claim now: each has its whole TTR from here on. */
+  /** Gives each job of a claim its full TTR from now, because the worker is about to receive the jobs. */
   restart (token: number, deadlineOf: (row: number) => number): void {
     for (const reservation of this.with(token)) {
       const deadlineMs = deadlineOf(reservation.row)

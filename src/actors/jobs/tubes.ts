@@ -1,12 +1,13 @@
 /**
- * The tubes of a leader, and in which order their jobs leave them.
+ * The leader's tubes, and the order in which jobs leave each state.
  *
  * ```
  *   ready     by priority, then id      claimed by workers
- *   delayed   by their time             -> ready, once that has come
- *   buried    by when they were         kicked by somebody
+ *   delayed   by due time               ready when due
+ *   buried    by time of burial         kicked by a client
  * ```
- * One function puts a job where its row says that it belongs. Jobs with an entry under way stand in no order: nobody picks them.
+ * {@link Tubes.put} places a job according to its row. A job with an entry in flight is in no heap, so it cannot be
+ * picked.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { copied, IndexHeap, type IndexOrder, Places } from '../../base/collections/index-heap.ts'
@@ -16,19 +17,19 @@ import { type Rows, RowState } from '../../pending/rows.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
-/** Jobs that become ready in one turn. */
+/** The maximum number of delayed jobs that become ready per turn. */
 const duePerTurn = 8192
 const sizeMin = 64
 
-/** Where a job stands; 0: it has no tube yet. */
+/** The status of a job in its tube. 0 means that the job is not in a tube yet. */
 const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
-/** Besides: it is picked, and in no order until it is put back. */
+/** Added to the status of a picked job, which is in no heap until it is put back. */
 const picked = 8
 
-/** Also one that is picked. */
+/** Whether a job is ready, even if it is picked. */
 const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
-/** `urgent` ones are ready, too. */
+/** `ready` includes the `urgent` jobs. */
 export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'reserved', number>>
 
 /** A count for each {@link JobStatus}. A plain array, as a typed one costs three times the memory. */
@@ -40,7 +41,7 @@ function countsOf (byStatus: readonly number[]): JobCounts {
 }
 
 export class Tube<Waiter> implements HeapItem {
-  /** Of the tube, among those that there are. */
+  /** A number that is unique among the existing tubes. */
   readonly id: number
   readonly name: string
   /** When the next delayed job is due or the pause is over, in milliseconds since 1970. */
@@ -49,20 +50,20 @@ export class Tube<Waiter> implements HeapItem {
   readonly ready: IndexHeap
   readonly delayed: IndexHeap
   readonly buried: IndexHeap
-  /** Its jobs, by {@link JobStatus}: also those that are picked. */
+  /** The tube's job counts by {@link JobStatus}, including picked jobs. */
   readonly #counts = noCounts()
-  /** The row that was picked last from each order. */
+  /** The row that was picked last from each heap. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
-  /** Row of its pause; -1: it is not paused. */
+  /** The row of the tube's pause, or -1 if the tube is not paused. */
   pause = -1
-  /** How long that was asked for. */
+  /** The requested length of the pause. */
   pauseMs = 0
-  /** Connections that put jobs into it, or claim them. */
+  /** The connections that put jobs into the tube (`using`) or claim jobs from it (`watching`). */
   using = 0
   watching = 0
-  /** Who waits for a job of it, first come first. */
+  /** The claims that wait for a job of this tube, in order of arrival. */
   readonly waiting = new Set<Waiter>()
-  /** Since this replica leads. */
+  /** The totals since this replica became the leader. */
   readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0 }
 
   constructor (id: number, name: string, heap: (order: 'priority' | 'due') => IndexHeap) {
@@ -85,7 +86,7 @@ export class Tube<Waiter> implements HeapItem {
     return countsOf(this.#counts)
   }
 
-  /** While jobs in this state are missing from their order, returns the row that was picked last; otherwise -1. */
+  /** Returns the row that was picked last if any jobs in this state are missing from their heap, and otherwise -1. */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
     return this.counts[state] > this[state].count ? this.picks[state] : -1
   }
@@ -95,15 +96,15 @@ export class Tubes<Waiter> {
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
-  /** {@link JobStatus} of each row, and the number of its tube. */
+  /** The {@link JobStatus} of each row, and the number of its tube. */
   #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
-  /** When it became ready, in seconds since 1970. */
+  /** When each row became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
   readonly #byName = new Map<string, Tube<Waiter>>()
   readonly #byNumber = new Numbered<Tube<Waiter>>()
   readonly #counts = noCounts()
-  /** Those in which something becomes due. */
+  /** The tubes that have a delayed job or a pause, ordered by their next due time. */
   readonly #timed = new Heap<Tube<Waiter>>()
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
@@ -118,7 +119,7 @@ export class Tubes<Waiter> {
     this.#byDue = (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
   }
 
-  /** Of all tubes together. */
+  /** The job counts of all tubes together. */
   get counts (): JobCounts {
     return countsOf(this.#counts)
   }
@@ -128,7 +129,7 @@ export class Tubes<Waiter> {
   get all (): MapIterator<Tube<Waiter>> {
     return this.#byName.values()
   }
-  /** Milliseconds since 1970; Infinity: nothing becomes due. */
+  /** The next due time in milliseconds since 1970, or Infinity if there is none. */
   get nextDue (): number {
     return this.#timed.first?.rank ?? Infinity
   }
@@ -137,7 +138,7 @@ export class Tubes<Waiter> {
     return this.#byName.get(name)
   }
 
-  /** The tube of that name; it is made where there is none. */
+  /** Returns the tube with this name, and creates it if necessary. */
   get (name: string): Tube<Waiter> {
     const found = this.#byName.get(name)
     if (found !== undefined) return found
@@ -148,7 +149,7 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Forgets a tube that nobody refers to. */
+  /** Removes a tube if it is empty and no connection or claim refers to it. */
   drop (tube: Tube<Waiter>): void {
     if (!tube.isEmpty || tube.using + tube.watching + tube.waiting.size > 0) return
     if (this.#byNumber.get(tube.id) !== tube) return
@@ -156,7 +157,7 @@ export class Tubes<Waiter> {
     this.#byNumber.delete(tube.id)
   }
 
-  /** The ready job that goes first, of all these tubes; -1: there is none. Paused ones keep theirs. */
+  /** Returns the first ready job across these tubes, or -1 if there is none. Paused tubes are skipped. */
   best (tubes: ReadonlyArray<Tube<Waiter>>): number {
     let best = -1
     for (const { pause, ready: { first } } of tubes) {
@@ -165,12 +166,12 @@ export class Tubes<Waiter> {
     return best
   }
 
-  /** The job was never put into its tube. */
+  /** Whether the job was never put into its tube. */
   isNew (row: number): boolean {
     return (this.#statuses[row] ?? 0) === 0
   }
 
-  /** Puts a job where its row says that it belongs. @returns its tube */
+  /** Places a job according to the state in its row, and returns its tube. */
   put (row: number, dateMs: number): Tube<Waiter> {
     const wasReady = isReady(this.#statuses[row]!)
     const tube = this.end(row) ?? this.#enter(row)
@@ -184,7 +185,7 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Takes a job out of its order: an entry of it is under way. @returns its tube; undefined: it was never put into one */
+  /** Takes a job out of its heap while it has an entry in flight. Returns its tube, or undefined if it has none yet. */
   pick (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
@@ -206,7 +207,7 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** The job is gone, and its number may be another one's. */
+  /** Removes a job from its tube. Its row number may be reused afterwards. */
   end (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
@@ -215,33 +216,33 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** It is ready, delayed or buried, and not picked. */
+  /** Whether the job is in a heap: it is ready, delayed or buried, and not picked. */
   isInOrder (row: number): boolean {
     const status = this.#statuses[row] ?? 0
     return status >= JobStatus.ready && status <= JobStatus.buried
   }
 
-  /** A job that {@link isInOrder} has another row number. */
+  /** Updates the row number of a job for which {@link isInOrder} is true. */
   move (from: number, to: number): void {
     this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#statuses[from]!)!.replace(from, to)
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
   }
 
-  /** How long the job that is ready for longest has been so. Of more than `rowsMax` ready ones, only some of those that go next are looked at. */
+  /** Returns how long the oldest ready job has been ready. Only `rowsMax` jobs near the front are examined. */
   oldestReadyMs ({ ready }: Tube<Waiter>, rowsMax: number, dateMs: number): number {
     let since = Infinity
     for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
   }
 
-  /** It is delayed or buried. */
+  /** Whether the job is delayed or buried. */
   isKickable (row: number): boolean {
     const status = this.#statuses[row]! % picked
     return status === JobStatus.delayed || status === JobStatus.buried
   }
 
-  /** Something else of the tube may be the next that is due. */
+  /** Recomputes the tube's next due time. */
   time (tube: Tube<Waiter>): void {
     const { first } = tube.delayed
     const due = Math.min(
@@ -254,7 +255,7 @@ export class Tubes<Waiter> {
     if (due !== Infinity) this.#timed.add(tube)
   }
 
-  /** Makes jobs ready whose time has come. @returns the tubes in which something is due */
+  /** Makes the due jobs ready. Returns the tubes in which a job or the end of a pause was due. */
   due (dateMs: number): Array<Tube<Waiter>> {
     const tubes: Array<Tube<Waiter>> = []
     let left = duePerTurn
@@ -264,7 +265,7 @@ export class Tubes<Waiter> {
         if (left-- === 0) return tubes
         this.put(row, dateMs)
       }
-      // Its pause is for the caller to end.
+      // The tube's pause is due, and the caller ends it.
       if (tube.rank <= dateMs) {
         this.#timed.remove(tube)
         tube.rank = Infinity

@@ -1,41 +1,42 @@
 /**
- * Has the thread's timing wheel tell the leader when rows are due. The wheel knows only of those that are due soon: of the others nothing is kept
- * but the store's own columns, and now and then a look through them finds what has come closer.
+ * Registers rows with the thread's timing wheel, which notifies the leader when they are due. The wheel holds only the
+ * rows that are due soon. Later rows exist only in the store, and a periodic scan registers those that have come
+ * closer.
  *
  * ```
- *           now              look again          until
+ *           now              next scan           until
  *  time  ----|--------------------|----------------|------------------------->
- *            |   rows here are in the wheel        |  rows here are in the store alone
+ *            |   rows here are in the wheel        |  rows here are only in the store
  * ```
- * The look is an entry of the wheel like any other: so it comes in time also when the date is moved.
+ * The scan is an ordinary entry of the wheel, so it runs on time even if the wall clock jumps.
  */
 import type { ActorId } from '../../base/domain/ids.ts'
 import { RowState, type Rows } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages.ts'
 
-/** What is due within this time is told to the wheel. */
+/** Rows that are due within this time are registered with the wheel. */
 const aheadMs = 600_000
-/** Stands for the look, where others are numbers of rows. */
+/** The wheel item that triggers a scan. All other items are row numbers. */
 const scanItem = 2 ** 32 - 1
-/** Wrong entries that the wheel may have besides as many as there are rows. */
+/** The wheel may hold one stale entry per row, plus this many. */
 const staleMax = 65_536
-/** How long the wheel is watched by one question. */
+/** The timeout of one watch request to the wheel. */
 const watchMs = 600_000
 
 export class Alarms {
   readonly #wheel: ActorId
   readonly #rows: () => Rows
-  /** The wheel was told of rows that are due by then; inclusive. */
+  /** The wheel has all rows that are due up to this time (inclusive). */
   #until = -Infinity
-  /** The wheel knows of a look. */
+  /** Whether the next scan is registered with the wheel. */
   #isScanScheduled = false
-  /** For the wheel, gathered in a turn: rows, and when they are due. */
+  /** The rows and due times that were collected in this turn and not yet sent to the wheel. */
   #items: number[] = []
   #dueTimes: number[] = []
-  /** Rows that the wheel will tell of in vain, about: they ended, or have another time. */
+  /** The approximate number of stale wheel entries, whose rows have ended or were rescheduled. */
   #stale = 0
-  /** The question that watches the wheel; 0: there is none. */
+  /** The correlation id of the watch request in flight, or 0 if there is none. */
   #watch = 0
 
   constructor (wheel: ActorId, rows: () => Rows) {
@@ -43,7 +44,9 @@ export class Alarms {
     this.#rows = rows
   }
 
-  /** Tells the wheel of all rows anew: it may know others, of an earlier lead or an earlier life of this actor. */
+  /**
+   * Registers all rows again. The wheel may hold entries from an earlier term or an earlier incarnation of this actor.
+   */
   begin (out: Outbox): void {
     if (this.#watch === 0) this.watch(out)
     this.forget(out)
@@ -51,21 +54,21 @@ export class Alarms {
     this.#scheduleScan(0)
   }
 
-  /** The row has this time now. */
+  /** Registers the row's current due time. */
   set (row: number): void {
     const due = this.#rows().due(row)
     if (due <= this.#until) this.#add(row, due)
     else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
 
-  /** The wheel may tell of one more row in vain. */
+  /** Counts one more wheel entry that may be stale. */
   outdated (): void {
     this.#stale++
   }
 
   /**
-   * The wheel says that these are due.
-   * @returns false: these and all earlier ones date from before {@link begin}; the wheel will name the due ones again
+   * Handles the items that the wheel reports as due.
+   * @returns false if these and all earlier items predate {@link begin}; the wheel will report the due rows again
    */
   rang (items: readonly number[], nowMs: number): boolean {
     const hasScanned = this.#until !== -Infinity
@@ -73,9 +76,9 @@ export class Alarms {
     return hasScanned
   }
 
-  /** Tells the wheel what was gathered. */
+  /** Sends the collected rows to the wheel. */
   flush (out: Outbox): void {
-    // Cancelled rows must not fill the wheel: what is still right is told anew.
+    // Cancelled rows must not fill the wheel, so clear it and register the live rows again.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
     if (this.#items.length === 0) return
     out.tell<WheelAdd>(this.#wheel, {
@@ -96,12 +99,12 @@ export class Alarms {
     this.#isScanScheduled = false
   }
 
-  /** Asks what is never answered: so this hears of a crash of the wheel, which loses all that it was told. */
+  /** Sends a request that the wheel never replies to. The request fails if the wheel crashes and loses its entries. */
   watch (out: Outbox): void {
     this.#watch = out.ask<WheelWatch>(this.#wheel, { kind: 'wheel-watch' }, watchMs)
   }
 
-  /** @returns whether that was the question that watches the wheel; now there is none */
+  /** @returns whether the failed request was the watch request, in which case the wheel is no longer watched */
   onUndeliverable (correlation: number): boolean {
     if (correlation !== this.#watch) return false
     this.#watch = 0
@@ -122,12 +125,12 @@ export class Alarms {
     this.#add(scanItem, dueMs)
   }
 
-  /** Tells of the rows that have come closer. */
+  /** Registers the rows that are now due within {@link aheadMs}. */
   #scan (nowMs: number): void {
     this.#isScanScheduled = false
     const rows = this.#rows()
     const scheduledUntil = this.#until
-    // The clock may have been put back.
+    // The wall clock may have been set back.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
@@ -140,7 +143,7 @@ export class Alarms {
     if (isMore) this.#scheduleNextScan()
   }
 
-  /** Not at once, if the last look was a moment ago: each goes through all rows. */
+  /** Leaves time after the previous scan, because each scan visits all rows. */
   #scheduleNextScan (): void {
     this.#scheduleScan(Math.max(0, this.#until - aheadMs / 2))
   }

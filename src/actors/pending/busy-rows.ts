@@ -1,13 +1,14 @@
 /**
- * Rows with an entry under way: picked for delivery, or to be cancelled or changed. Nobody else picks them; who wants one waits here, and is
- * told what became of it. Only the leader has such rows, and forgets them with the lead.
+ * The rows that have an entry in flight: they were picked for delivery, or are being cancelled or changed. A busy row
+ * cannot be picked again. Other operations on it wait here and are told its outcome. Only the leader has busy rows, and
+ * it clears them when it loses leadership.
  */
 import { assert } from '../../base/assert.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import type { PendingStatus } from '../../base/domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
-/** Called once. `outcome`: how the row ended; undefined: it is still there, and free. */
+/** Called once with the outcome of the row, or with undefined if the row still exists and is no longer busy. */
 export type RowFree = (outcome: PendingStatus | undefined, out: Outbox) => void
 
 const noWaiters: RowFree[] = []
@@ -23,13 +24,15 @@ export class BusyRows {
     return this.#rows.get(row) !== undefined
   }
 
-  /** The first entry that is folded frees the row, so a second one would free it while it is picked again. */
+  /**
+   * The row must not be busy. Applying its first entry frees it, so a second entry could free it during a later pick.
+   */
   add (row: number): void {
     assert(!this.has(row), 'a row has one entry in flight at most')
     this.#rows.set(row, noWaiters)
   }
 
-  /** The row is busy from now on, if it was not. */
+  /** Calls `free` when the row is freed. Also marks the row busy if it is not. */
   wait (row: number, free: RowFree): void {
     const waiting = this.#rows.get(row) ?? noWaiters
     if (waiting === noWaiters) this.#rows.set(row, [free])

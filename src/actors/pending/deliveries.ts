@@ -1,12 +1,14 @@
 /**
- * Delivers what is due, as leader: reads the messages' bodies, and appends them as one batch with the entry that ends their rows before it.
+ * Delivers due messages on the leader. It reads their bodies and appends them as one batch, preceded by the `deliver`
+ * entry that ends their rows.
  *
  * ```
- *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, folded: the rows are gone
+ *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, applied: the rows are removed
  *           ^            |                     |
- *           +--- a body that cannot be read    +--- the lead is lost, the log was cut: whoever leads next begins with the rows that it has
+ *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
  * ```
- * A row is busy from the moment at which it is picked. Two deliveries are under way at a time, and are appended in the order of their picks.
+ * A row is busy from the moment it is picked. Up to two deliveries are in flight, and they are appended in the order in
+ * which they were picked.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
@@ -28,11 +30,11 @@ import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
 const deliveriesMax = 2
-/** Memory that is used again. */
+/** The largest message buffer that is kept for reuse. */
 const messagesBytesMax = 2 << 20
-/** Rows that are picked and not gone yet: more would only make the log of memory longer. Tests make it less. */
+/** Limits the rows that are picked but not yet removed: more would only lengthen the in-memory log. Tests lower it. */
 export const deliveryLimits = { busyRowsMax: 65_536 }
-/** While memory or the measurement of the disk allows no more. */
+/** The retry interval while the write window is full or the disk must be measured again. */
 const waitMs = 5
 
 /** A due row with a copy of its sort keys, which may change: `rank` is its due time, and `subrank` its priority. */
@@ -49,17 +51,17 @@ export interface PendingBodiesRead extends Message {
   readonly kind: 'pending-bodies-read'
   readonly delivery: Delivery
 }
-/** Deliveries may go on: a turn has had its share of them, or they waited for memory or a measurement of the disk. */
+/** Resumes deliveries after they used up a turn's share, or waited for memory or a disk measurement. */
 export interface PendingDeliver extends Message {
   readonly kind: 'pending-deliver'
 }
 
 export interface PendingMetrics {
-  /** A pending message was delivered so long after it was due, in milliseconds. */
+  /** Records that a pending message was delivered `lateMs` milliseconds after it was due. */
   delivered(lateMs: number): void
-  /** Pending messages were cancelled, or rolled back. */
+  /** Records that a pending message was cancelled or rolled back. */
   cancelled(): void
-  /** Deliveries failed, and are tried again. */
+  /** Records deliveries that failed and will be retried. */
   undelivered(count: number): void
 }
 
@@ -72,7 +74,7 @@ export interface DeliveriesOptions {
 }
 
 export class Deliveries {
-  /** Bodies that could not be read, and deliveries that the log did not take: all of them are tried again. */
+  /** Counts the messages whose bodies could not be read or whose append was not possible. All of them are retried. */
   failed = 0
   readonly window: WriteWindow
   readonly #replica: PendingReplica
@@ -81,11 +83,11 @@ export class Deliveries {
   readonly #busy: BusyRows
   readonly #space: DiskSpace
   readonly #share: TurnShare
-  /** The next turn is asked for. */
+  /** Whether a {@link PendingDeliver} timer is running. */
   #waits = false
   readonly #metrics: PendingMetrics
   readonly #due = new Heap<DueRow>()
-  /** The wheel has named only a part of the due rows: the rest may have to go before them. */
+  /** Whether the wheel has reported only some of the due rows. The others may have to be delivered first. */
   #isPartial = false
   #committed: number[] = []
   #open: Delivery[] = []
@@ -110,7 +112,7 @@ export class Deliveries {
     return this.#committed.length > 0
   }
 
-  /** Takes in rows that may be due: the numbers may be those of others by now, and come twice. */
+  /** Queues the given rows if they are due. A row number may have been reused since, or may appear twice. */
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
     for (const row of rows) {
       const due = table.due(row)
@@ -120,32 +122,32 @@ export class Deliveries {
     }
   }
 
-  /** None of the due rows is picked while the wheel has more of them to name. */
+  /** No due row is picked while the wheel has more due rows to report. */
   expectMore (isPartial: boolean): void {
     this.#isPartial = isPartial
   }
 
-  /** The wheel will name all due rows again. */
+  /** Clears the queue of due rows, because the wheel will report all of them again. */
   forgetDue (): void {
     this.#due.clear()
   }
 
-  /** Delivers a half message, whose row is busy, before all that is due. If that fails, the row is free again. */
+  /** Queues a committed half message, whose row is busy, ahead of all due rows. A failed delivery frees the row. */
   commit (row: number): void {
     this.#committed.push(row)
   }
 
-  /** The disk has no room for them. If their rows stayed busy they could not be carried, which might make room. */
+  /** Fails the queued commits because the disk is too full. Busy rows would block relocation, which may free space. */
   rejectCommits (out: Outbox): void {
     while (this.hasCommits) this.#release(this.#committed.splice(0), out)
   }
 
-  /** Goes on as far as the log takes it. */
+  /** Starts as many deliveries as the log, memory and disk space allow. */
   advance (store: PendingStore, out: Outbox): void {
     if (this.#space.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
       if (!this.#replica.canAppend) return
-      // Rows of commits are busy before they are picked, and only a delivery frees them.
+      // Queued commits do not count: their rows are already busy, and only a delivery can free them.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
@@ -165,25 +167,25 @@ export class Deliveries {
     this.#waits = true
   }
 
-  /** What {@link advance} asked for has come. */
+  /** Called when the timer that {@link advance} started has fired. */
   turned (): void {
     this.#waits = false
   }
 
   bodiesRead ({ delivery }: PendingBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
-    // Of an earlier lead: whoever leads now has picked these rows anew.
+    // The read belongs to an earlier term. The current leader picks these rows again.
     if (!this.#open.includes(delivery)) return
     delivery.isRead = true
     while (this.#open[0]?.isRead === true) this.#append(this.#open.shift()!, store, wallMs, out)
   }
 
-  /** Gives back the buffers of earlier deliveries. */
+  /** Releases the buffers of earlier deliveries. */
   shrink (): void {
     this.#entries.shrink()
     this.#messages = new Uint8Array(0)
   }
 
-  /** The lead is lost, or the log was cut: nothing that is under way counts any more. */
+  /** Discards all deliveries in flight, because the leader was deposed or the log was truncated. */
   stop (): void {
     this.#due.clear()
     this.#committed = []
@@ -193,7 +195,7 @@ export class Deliveries {
 
   #pick ({ rows: table }: PendingStore): Delivery | undefined {
     const rows: number[] = []
-    // A turn's share is less than a batch may hold.
+    // The turn's share is smaller than the size limit of a batch, so no other limit is needed.
     while (!this.#share.isSpent) {
       const committed = this.#committed.shift()
       if (committed !== undefined) {
@@ -204,10 +206,10 @@ export class Deliveries {
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // It ended or was rescheduled since it became due, or the wheel named it twice.
+      // The row has ended or was rescheduled since it became due, or the wheel reported it twice.
       const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.rank ||
         rows.at(-1) === row
-      // It may be due still when its entry is folded, as after a carry: later ones must not overtake it.
+      // A busy row may still be due once its entry is applied, as after a relocation. Later rows must not overtake it.
       if (!isStale && this.#busy.has(row)) break
       this.#due.remove(due)
       if (isStale) continue
@@ -241,7 +243,7 @@ export class Deliveries {
       if (body === undefined) continue
       at = writeRecord(body, count++, this.#messages, at)
       this.#entries.deliver(table.id(row))
-      // A half message that is committed was not due. A producer may give a time that has passed, such as 0 for at once.
+      // A committed half message has no due time. A producer may also give a time in the past, such as 0 for "now".
       const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
@@ -251,11 +253,11 @@ export class Deliveries {
       out
     )
     this.#state.remember(batch, this.#replica.append(batch, out) - count)
-    // Memory for larger ones is given back.
+    // An oversized buffer is not kept.
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)
   }
 
-  /** A hand-over that fails leaves this replica the leader: the rows keep their places in the order. */
+  /** Requeues the rows in their order, because this replica stays the leader if a leadership transfer fails. */
   #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
     for (const { rows, bytes } of deliveries) {
       this.window.appended(bytes)
@@ -264,7 +266,7 @@ export class Deliveries {
     }
   }
 
-  /** These are tried again a little later, and hold up nobody meanwhile. */
+  /** Frees the rows and retries them a little later, so that they do not block other rows meanwhile. */
   #release (rows: readonly number[], out: Outbox): void {
     this.failed += rows.length
     this.#metrics.undelivered(rows.length)

@@ -1,4 +1,4 @@
-/** What is said of a row: while it is there, and of what became of it. */
+/** Describes a row in responses: its current state or, once it has ended, its outcome. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
@@ -26,7 +26,7 @@ export function describeRow (row: number, { rows }: PendingStore): PendingMessag
   }
 }
 
-/** A message that is not here, and how it ended if that is remembered. */
+/** Describes a message that has no row, with its outcome if the store still remembers it. */
 export function describeGone (offset: number, ownId: string | null, { outcomes }: PendingStore): PendingMessage {
   const state = (outcomes.of(offset) ?? PendingStatus.unknown) as PendingStatus
   return {

@@ -1,13 +1,15 @@
 /**
- * Keeps room on a disk that holds pending messages. The files of what is nearly all dead go only after a few messages were written again
- * ({@link Relocation}), so a disk that is full to the last byte could never be emptied.
+ * Keeps space free on a disk that holds pending messages. A mostly dead segment can be deleted only after its few live
+ * messages were written again ({@link Relocation}), so a completely full disk could never be emptied.
  *
  * ```
- *  free   |  all is taken  |  no new messages  |  no deliveries either; what ends or carries messages goes on  |
- *         +---------------floor-------------floor/2-----------------------------------------------------------0
- *                                                         jobs are given out down to floor/8 , or none could be deleted
+ *  free space below   the leader stops
+ *  floor              accepting new messages
+ *  about floor / 2    delivering; entries that end or relocate messages are still written
+ *  floor / 8          handing out jobs; it stops this late because workers must claim jobs to delete them
  * ```
- * The floor is twice the largest file in which a message is pending. Without pending messages there is none.
+ * The floor is twice the size of the largest segment with a pending message. Without pending messages there is no
+ * floor.
  */
 import type { Message } from '../../base/effect.ts'
 import type { PendingStore } from '../../pending/store.ts'
@@ -15,23 +17,25 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** Simulations, whose disks are small, make it less. */
+/** Simulations lower this limit, because their disks are small. */
 export const spaceLimits = { floorBytesMin: 64 << 20 }
-/** Between two looks, while there is too little room, or the partition is written to. */
+/** The time between two measurements while space is short or the partition is being written to. */
 const checkIntervalMs = 1000
-/** Between two looks at least: a burst fills much of a disk within {@link checkIntervalMs}. */
+/** The minimum time between two measurements. A burst can fill much of a disk within {@link checkIntervalMs}. */
 const checkIntervalMsMin = 5
-/** An older measurement allows no delivery or carry. */
+/** A measurement older than this allows no delivery or relocation. */
 const validMs = 2000
-/** A thread uses one part in so many of the measured space before it measures again: other threads write too. */
+/** A thread uses at most `1 / parts` of the measured space before it measures again, as other threads write too. */
 const parts = 16
-/** By then the readers of all threads have closed the files that a carry has emptied, and their space is back. */
+/**
+ * After this time, the readers of all threads have closed the files that a relocation emptied, which frees their space.
+ */
 const returnMs = 45_000
 
 export interface PendingSpaceRead extends Message {
   readonly kind: 'pending-space-read'
   readonly freeBytes: number
-  /** Bytes of the thread's deliveries and carries that were on the disk when it was asked. */
+  /** The bytes of the thread's deliveries and relocations that were on disk when the measurement began. */
   readonly writtenBytes: number
 }
 export interface PendingSpaceCheck extends Message {
@@ -43,7 +47,9 @@ export class DiskSpace {
   readonly #replica: PendingReplica
   readonly #share: TurnShare
   #floor = 0
-  /** Deliveries leave so much free: enough to carry the largest file, even if all of its messages are pending. */
+  /**
+   * The space that deliveries leave free: enough to relocate the largest segment even if all its messages are pending.
+   */
   #reserve = 0
   #free = Infinity
   #writtenBytes = 0
@@ -52,9 +58,9 @@ export class DiskSpace {
   #checkedAt = -Infinity
   #measuredAt = -Infinity
   #isValid = false
-  /** The last round of carrying: when it began, and the free space that shows that its files are gone. */
+  /** When the last relocation round began, and the amount of free space that shows that its segments were deleted. */
   #round = { at: -Infinity, freeBytes: 0 }
-  /** The bytes that had been appended to the log at the last look. */
+  /** The bytes that had been appended to the log when {@link watch} last measured. */
   #appendedBytes = 0
 
   constructor (replica: PendingReplica, share: TurnShare) {
@@ -65,7 +71,7 @@ export class DiskSpace {
   get floorBytes (): number {
     return this.#floor
   }
-  /** For new messages of clients. */
+  /** Whether the disk is too full for new messages from clients. */
   get isShort (): boolean {
     return this.#free < this.#floor
   }
@@ -75,18 +81,20 @@ export class DiskSpace {
   get isShortForClaims (): boolean {
     return this.#free < this.#floor / 8
   }
-  /** What carried messages may take. The rest is for the entries that end messages. */
+  /** The space that relocated messages may use. The rest is left for the entries that end messages. */
   get relocationBytes (): number {
     return this.#free - spaceLimits.floorBytesMin / 16
   }
 
-  /** What a round of carrying may take: not the reserve, until the space that the last one took is back. */
+  /**
+   * The space that a relocation round may use. It excludes the reserve until the previous round's space is free again.
+   */
   get roundBytes (): number {
     const isBack = this.#free >= this.#round.freeBytes || this.#measuredAt - this.#round.at >= returnMs
     return isBack ? this.relocationBytes : this.#free - this.#reserve
   }
 
-  /** False also while the disk has to be measured again, which {@link watch} sees to. */
+  /** Also false while a new measurement is needed, which {@link watch} starts. */
   get allowsDelivery (): boolean {
     return this.#allows(this.#free - this.#reserve)
   }
@@ -94,21 +102,21 @@ export class DiskSpace {
     return this.#allows(this.relocationBytes)
   }
 
-  /** A round of carrying is about to write so many bytes. */
+  /** Records that a relocation round is about to write `bytes` bytes. */
   roundBegun (bytes: number): void {
     const slack = Math.max(bytes / 2, spaceLimits.floorBytesMin / 256)
     this.#round = { at: this.#measuredAt, freeBytes: Math.min(this.#free, this.#reserve) - slack }
   }
 
-  /** Asks the disk, if it was not asked a moment ago. */
+  /** Measures the free space, unless it was measured recently. */
   check (store: PendingStore, now: number, out: Outbox): void {
     if (now - this.#checkedAt >= checkIntervalMs) this.measure(store, now, out)
   }
 
   /**
-   * Asks the disk sooner than {@link check} where the last measurement does not suffice. Call it before each write.
-   * @param appendedBytes  all that was appended to the log so far
-   * @param isWriting      deliveries or a carry are waiting to write
+   * Measures sooner than {@link check} if the last measurement no longer suffices. Call it before each write.
+   * @param appendedBytes  the total bytes appended to the log so far
+   * @param isWriting      whether deliveries or a relocation are waiting to write
    */
   watch (store: PendingStore, appendedBytes: number, isWriting: boolean, now: number, out: Outbox): void {
     this.#isValid = now - this.#measuredAt <= validMs
@@ -128,13 +136,13 @@ export class DiskSpace {
     this.#free = message.freeBytes
     this.#writtenBytes = message.writtenBytes
     this.#measuredAt = now
-    // Nobody writes while there is too little room: nothing else would ask again.
+    // Writes stop while space is short, so only a timer can trigger the next measurement.
     if (!this.isShort || this.#hasTimer) return
     this.#hasTimer = true
     out.timer<PendingSpaceCheck>(checkIntervalMs, { kind: 'pending-space-check' })
   }
 
-  /** Asks the disk now, unless an answer is outstanding. */
+  /** Measures the free space now, unless a measurement is in flight. */
   measure ({ rows }: PendingStore, now: number, out: Outbox): void {
     if (this.#isMeasuring) return
     this.#checkedAt = now
@@ -156,7 +164,7 @@ export class DiskSpace {
         const done = (freeBytes: number): void => {
           post<PendingSpaceRead>({ kind: 'pending-space-read', freeBytes, writtenBytes })
         }
-        // A disk that does not say takes what it takes.
+        // If the measurement fails, treat the space as unlimited.
         log.freeBytes().then(done, () => done(Infinity))
       }
     })

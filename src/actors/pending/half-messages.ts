@@ -1,12 +1,12 @@
 /**
- * Asks producers for the decisions about half messages that are late, as leader. Any producer of the group may answer, and the first decision
- * stands; how it is written is the matter of {@link Queries}, which producers and operators ask for it.
+ * On the leader, asks producers to commit or roll back overdue half messages. Any producer of the group may respond,
+ * and the first decision wins. {@link Queries} writes the decisions, both of producers and of operators.
  *
  * ```
- *  prepared, due -> a producer of the group polls -> bodies read -> counted in the log, handed out     due again, one check later
- *                -> asked so often already        -> in doubt                                          waits for an operator
+ *  prepared, due -> a producer polls -> bodies read -> check logged, handed out    due again after `halfCheckMs`
+ *                -> checked `halfChecksMax` times   -> in doubt                    waits for an operator
  * ```
- * A check counts when it is handed out: while no producer is there a message waits for one, however long that takes.
+ * A check counts only when the message is handed out. While no producer polls, the message waits indefinitely.
  */
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -31,13 +31,13 @@ import { describeRow } from './describe-row.ts'
 import type { PendingReads } from './reads.ts'
 import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 
-/** Producers that may wait at one partition. */
+/** The maximum number of polls that wait at one partition. */
 const pollsMax = 1000
-/** Of one answer; a larger message comes alone. */
+/** The limits of one poll response. A single message may exceed the byte limit. */
 const checksMax = 100
 const checkedBytesMax = 1 << 20
 
-/** Producers that wait, or messages that are due while nobody does. */
+/** A producer group, with its waiting polls and its due messages that wait for a poll. */
 interface Group {
   readonly name: string
   readonly polls: HalfPoll[]
@@ -53,7 +53,7 @@ export interface HalfBodiesRead extends Message {
 }
 
 export interface HalfLimits {
-  /** After which a message is handed out again. */
+  /** The time after which an undecided message is handed out again. */
   readonly halfCheckMs: number
   readonly halfChecksMax: number
 }
@@ -69,7 +69,7 @@ export class HalfMessages {
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #groups = new Map<string, Group>()
-  /** Rows that are due, and whose producers are to be asked. */
+  /** The due rows that wait for a check, each with its producer group. */
   readonly #due = new Map<number, Group>()
   readonly #checks = new Set<Check>()
   readonly #changes = new EntryWriter()
@@ -81,7 +81,7 @@ export class HalfMessages {
     this.#busy = busy
   }
 
-  /** @param store  undefined: nothing may be written yet; what is due will be told */
+  /** @param store  undefined while the leader is not ready to write; {@link due} reports the due rows later */
   poll (poll: HalfPoll, store: PendingStore | undefined, out: Outbox): void {
     if (this.#polls >= pollsMax) return out.tell(poll.replyTo, rejection(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     this.#polls++
@@ -90,7 +90,7 @@ export class HalfMessages {
     if (store !== undefined) this.#serve(group, store, out)
   }
 
-  /** Answers a poll that waits; one that is given messages is answered in a moment. */
+  /** Sends an empty response to a waiting poll. A poll whose messages are being read gets its response soon anyway. */
   endPoll ({ group: name, replyTo, correlation }: HalfPollEnd, out: Outbox): void {
     const group = this.#groups.get(name)
     const index = group?.polls.findIndex(poll => poll.correlation === correlation && poll.replyTo === replyTo) ?? -1
@@ -100,14 +100,16 @@ export class HalfMessages {
     this.#leave(group!)
   }
 
-  /** Takes in rows that may be due: the numbers may be those of others by now, and come twice. */
+  /**
+   * Queues the given rows for a check if they are due. A row number may have been reused since, or may appear twice.
+   */
   due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
     const { rows: table } = store
     const { halfChecksMax } = this.#options.limits()
     const late = new Set<number>()
     const groups = new Set<Group>()
     for (const row of rows) {
-      // One with an entry under way has another time after that, or is told of again.
+      // A busy row is skipped: its entry in flight gives it a new due time, or the wheel reports it again.
       if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
       const { attempts, idempotencyKey } = table.rare(row)
       if (attempts >= halfChecksMax) {
@@ -125,7 +127,7 @@ export class HalfMessages {
   }
 
   bodiesRead ({ check }: HalfBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
-    // Of an earlier lead: whoever asked has been told.
+    // The read belongs to an earlier term, and the poll has already been rejected.
     if (!this.#checks.delete(check)) return
     const { halfCheckMs } = this.#options.limits()
     const unread: number[] = []
@@ -152,11 +154,11 @@ export class HalfMessages {
     // The poll may have been ended during the read, so it must not wait again.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
-    // Before that is committed: if it is lost, the producers are asked once more.
+    // Respond before the entry is committed. If the entry is lost, the producers only get one extra check.
     this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
   }
 
-  /** Its producers are not to be asked: it is decided, or in doubt. */
+  /** Removes a row from the rows that wait for a check, because it is decided or in doubt. */
   forget (row: number): void {
     const group = this.#due.get(row)
     if (group === undefined) return
@@ -165,7 +167,7 @@ export class HalfMessages {
     this.#leave(group)
   }
 
-  /** The lead is lost, or the log was cut. */
+  /** Rejects all polls, because the leader was deposed or the log was truncated. */
   stop (out: Outbox): void {
     const polls = [...this.#groups.values()].flatMap(({ polls }) => polls).concat(
       Array.from(this.#checks, ({ poll }) => poll)
@@ -187,7 +189,7 @@ export class HalfMessages {
     if (group.polls.length + group.due.size === 0) this.#groups.delete(group.name)
   }
 
-  /** Gives those who wait what is due. */
+  /** Hands the group's due messages to its waiting polls. */
   #serve (group: Group, store: PendingStore, out: Outbox): void {
     while (group.polls.length > 0 && this.#replica.canAppend) {
       const rows = this.#pick(group, Math.min(group.polls[0]!.limit, checksMax), store)
@@ -205,7 +207,7 @@ export class HalfMessages {
     let bytes = 0
     for (const row of group.due) {
       if (rows.length >= limit || bytes >= checkedBytesMax) break
-      // It is being decided.
+      // A decision for this row is in flight.
       if (this.#busy.has(row)) continue
       group.due.delete(row)
       this.#due.delete(row)
@@ -216,7 +218,7 @@ export class HalfMessages {
     return rows
   }
 
-  /** All checks were in vain. */
+  /** Marks rows as in doubt, because none of their checks led to a decision. */
   #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {

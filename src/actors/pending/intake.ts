@@ -1,11 +1,12 @@
 /**
- * Takes delayed messages in, as leader: what of a client's batch is due later becomes a `put`, with the rest of the batch behind it.
+ * Accepts delayed messages on the leader. The delayed records of a client's batch become a `put`, which is followed by
+ * the rest of the batch.
  *
  * ```
- *  all delayed    [ put, in the client's name and with its offsets ]
- *  mixed          [ put, joined ] [ the client's batch without them ]     both count, or neither
+ *  all delayed    [ put, with the client's producer id and offsets ]
+ *  mixed          [ put, joined ] [ the client's batch without them ]     both take effect, or neither
  * ```
- * What a transaction puts counts from its commit on.
+ * A `put` in a transaction takes effect when the transaction commits.
  */
 import { DelayProblem, delayErrorCode } from '../../base/domain/delay-problem.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -31,31 +32,34 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { ClockJump } from '../timing-wheel/messages.ts'
 
 export const unpackedBytesMax = 32 * 1024 * 1024
-/** Of each batch that is written. It may be written again together with others, and brokers send each other no more than 32 MiB in one piece. */
+/**
+ * The size limit of each appended batch. A batch may be written again together with others, and brokers send each other
+ * at most 32 MiB at once.
+ */
 const writtenBytesMax = 24 * 1024 * 1024
 
 export interface IntakeLimits {
-  /** Longest delay. */
+  /** The longest allowed delay. */
   readonly delayMsMax: number
-  /** Messages that may be pending. */
+  /** The maximum number of pending messages. */
   readonly pendingRowsMax: number
-  /** After which the producers of a half message are asked first, unless it says when. */
+  /** The time until the first check of a half message that does not specify its own. */
   readonly halfTimeoutMs: number
 }
 
-/** What became of a batch. */
+/** The result of appending a batch with delayed messages. */
 export interface Taken {
   readonly errorCode: ErrorCode
   readonly problem: DelayProblem
-  /** With a problem: the message that has it, by its place in the batch; -1: no single one. */
+  /** The index in the batch of the record that caused the problem, or -1 if no single record did. */
   readonly badRecord: number
-  /** Of the client's first message. */
+  /** The offset of the client's first message. */
   readonly baseOffset: Offset
-  /** Exclusive: committed once the high watermark is there. */
+  /** The exclusive end. The batch is committed once the high watermark reaches it. */
   readonly endOffset: Offset
 }
 
-/** A batch whose rows the store has not taken in yet. */
+/** A batch that the store has not applied yet. */
 interface InFlight {
   readonly end: number
   readonly rows: number
@@ -86,18 +90,18 @@ export class Intake {
     this.#state = state
   }
 
-  /** See {@link Schedule.doubt}. */
+  /** See {@link Schedule.clockJump}. */
   setClockJump (clockJump: ClockJump | undefined): void {
     this.#batch.schedule.clockJump = clockJump
   }
 
   /**
-   * Appends a client's batch, if there are delayed messages in it.
+   * Appends a client's batch if it contains delayed messages.
    *
-   * @param prepares  all of its messages are half messages
-   * @param store     undefined: there is none yet
-   * @param isReady   the store has taken in all that stood in the log when this replica began to lead
-   * @returns undefined: nothing in it is delayed, and nothing was done
+   * @param prepares  whether all messages of the batch are half messages
+   * @param store     undefined if the partition has no store yet
+   * @param isReady   whether the store has applied everything that was in the log when this replica became the leader
+   * @returns undefined if no message is delayed, in which case nothing was appended
    */
   take (
     records: Uint8Array,
@@ -145,14 +149,14 @@ export class Intake {
       return rejection(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
     }
     if (batch.idempotencyKeys.length > 0) {
-      // The log of an earlier leader may tell in a moment whether they are free: the client asks again.
+      // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
       if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       const seen = new Set<string>()
       const taken = batch.idempotencyKeys.findIndex(id =>
         seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
         (store !== undefined && store.rows.findByKey(id) !== -1)
       )
-      // Who does the work of an aborted transaction again may come before the store has heard of the abort: the client asks again.
+      // The retry of an aborted transaction may arrive before the store has applied the abort. The client retries.
       if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
         return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       }
@@ -167,13 +171,13 @@ export class Intake {
     return this.#append(records, nowMs, out)
   }
 
-  /** Gives back the buffer of earlier batches. */
+  /** Releases the buffer of earlier batches. */
   shrink (): void {
     this.#entries.clear()
     this.#entries.shrink()
   }
 
-  /** The lead is lost, or the log was cut: what was under way counts only if it is in the log. */
+  /** Forgets the batches in flight after a deposition or a truncation. Those that remain in the log are replayed. */
   stop (): void {
     this.#inFlight = []
     this.#rows = 0
@@ -214,7 +218,7 @@ export class Intake {
     }
   }
 
-  /** Forgets batches that the store has taken in: their rows are there now. */
+  /** Forgets the batches that the store has applied, because the store now counts their rows and keys. */
   #settle (store: PendingStore | undefined): void {
     if (store === undefined) return
     let count = 0

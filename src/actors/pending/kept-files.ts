@@ -1,6 +1,6 @@
 /**
  * Tells the log which of its files pending messages still need, on every replica. A file is released only when the
- * entries that ended or carried its messages are synced: otherwise a power loss could bring a message back without
+ * entries that ended or relocated its messages are synced. Otherwise a power loss could bring a message back without
  * its body.
  */
 import type { PendingStore } from '../../pending/store.ts'
@@ -18,7 +18,7 @@ export class KeptFiles {
   readonly #reads: PendingReads
   readonly #state: { bodiesFrom: number }
   #waiting: Release | undefined
-  /** The first offset and the start of the log, and the end of the store, at the last {@link release}. */
+  /** The log's first offset and start offset, and the store's end, at the last {@link release}. */
   #seenFirst: number
   #seenStart = 0
   #seenEnd = 0
@@ -30,7 +30,10 @@ export class KeptFiles {
     this.#state = state
   }
 
-  /** A file could go if the log were synced. With `log.flush: os` nothing else would sync it before the next roll. */
+  /**
+   * Whether a file could be deleted once the log is synced. With `log.flush: os`, nothing else syncs before the next
+   * roll.
+   */
   get needsSync (): boolean {
     return this.#waiting !== undefined
   }
@@ -53,7 +56,7 @@ export class KeptFiles {
       this.#state.bodiesFrom = this.#waiting.from
       this.#waiting = undefined
     }
-    // Entries that were not folded yet may be needed too.
+    // Entries that are not applied yet may be needed too.
     const from = Math.min(store.rows.oldestSegment, store.settledEnd)
     if (syncedEndOffset >= store.end) {
       this.#state.bodiesFrom = from
@@ -63,7 +66,7 @@ export class KeptFiles {
     if ((oldestKeptEnd ?? Infinity) <= Math.min(from, logStartOffset)) this.#waiting = { from, end: store.end }
   }
 
-  /** The log may have been cut below the end that a release waits for. */
+  /** Drops the waiting release, because the log may have been truncated below its end. */
   stop (): void {
     this.#waiting = undefined
   }

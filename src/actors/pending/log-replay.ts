@@ -1,10 +1,11 @@
 /**
- * Lets a store take in its partition's log: what is committed, and durable here. Leader and follower, a start and a move, a new replica and one
- * that was cut off: all take this one way. Appends and fetches never wait for it.
+ * Applies a partition's log to its store, as far as the log is committed and locally durable. All cases use this one
+ * path: leaders and followers, starts and moves between threads, new replicas and replicas that fell behind. Appends
+ * and fetches never wait for the replay.
  *
  * ```
- *  newest file of rows -> fold from where that began -> … -> now and then a new file, a piece a turn -> …
- *  none, or the log begins later: fold from the log's first file on
+ *  newest rows file -> replay from its start offset -> … -> periodically write a new file, one piece per turn -> …
+ *  no rows file, or the log begins after it: replay from the log's first segment
  * ```
  */
 import type { Message } from '../../base/effect.ts'
@@ -27,14 +28,14 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
 
 const readBytes = 1 << 20
-/** After a read that failed. */
+/** The delay before a failed read is retried. */
 const retryMs = 1000
-/** How much of the log a start may have to fold. Simulations, whose logs are short, make it less. */
+/** Limits how much of the log a start has to replay. Simulations lower the limits, because their logs are short. */
 export const replayLimits = {
-  /** Between two files of rows, or so many times as much as such a file has. */
+  /** A rows file is written after this many log bytes, or `fileTimes` the size of the last file if that is more. */
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
-  /** After a clean stop. */
+  /** A clean stop writes a rows file if at least this many bytes would have to be replayed. */
   unsavedBytesMax: 1 << 20
 }
 const stepMs = 1
@@ -51,9 +52,9 @@ export interface PendingReadAgain extends Message {
 }
 export interface PendingRowsRead extends Message {
   readonly kind: 'pending-rows-read'
-  /** The newest file of rows, of which some may have been taken in; undefined: there is none. */
+  /** The content of the newest rows file, or a reader that has loaded part of it; undefined if there is no file. */
   readonly from: Uint8Array | RowsReader | undefined
-  /** Exclusive: it tells of the log up to here. */
+  /** The file reflects the log up to this offset (exclusive). */
   readonly end: number
 }
 export interface PendingRowsStep extends Message {
@@ -67,26 +68,26 @@ export class LogReplay {
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #fresh: FreshEntries
-  /** What is being read; one that was given up is not taken in any more. */
+  /** The read in flight. The result of any other read is discarded. */
   #plan: ReadPlan | undefined
-  /** The newest file of rows is being read: it may replace {@link store}. */
+  /** Whether the newest rows file is still being loaded. It may replace {@link store}. */
   #isLoading = true
-  /** A failed read waits. */
+  /** Whether a failed read is waiting for its retry. */
   #waits = false
-  /** All that was appended since this was made. */
+  /** The bytes appended to the log since this object was created. */
   appendedBytes = 0
-  /** Appended or read since the last file of rows. */
+  /** The bytes appended or read since the last rows file. */
   #bytes = 0
   #fileBytes = 0
-  /** The rows in the newest file, about. */
+  /** The approximate number of rows in the newest rows file. */
   #fileRows = 0
   #writer: RowsWriter | undefined
-  /** The lowest end that the log was cut to: a file of rows that tells of more was read before. */
+  /** The lowest offset that the log was truncated to. A rows file that ends above it was read earlier, and is stale. */
   #cutTo = Infinity
   readonly #holdsJobs: boolean
 
   /**
-   * @param from       offset of the log's first entry
+   * @param from       the offset of the log's first pending-store entry
    * @param holdsJobs  see {@link PendingStore}
    */
   constructor (replica: PendingReplica, reads: PendingReads, from: number, holdsJobs: boolean, out: Outbox) {
@@ -109,12 +110,12 @@ export class LogReplay {
     })
   }
 
-  /** Whether the store has taken in all before `offset`, and no file of rows will replace it. */
+  /** Whether the store has applied everything before `offset`, and no rows file will replace it. */
   hasReached (offset: number): boolean {
     return !this.#isLoading && this.store.end >= offset
   }
 
-  /** Goes on as far as it can. */
+  /** Applies as much of the log as possible. */
   advance (out: Outbox): void {
     if (this.#isLoading) return
     const { log, highWatermark } = this.#replica
@@ -150,8 +151,8 @@ export class LogReplay {
   }
 
   /**
-   * The log was cut, or begins anew somewhere else.
-   * @returns whether the store begins anew too: it had taken in what is gone, or lacks what it would have to take in
+   * Called after the log was truncated or reset to another offset.
+   * @returns whether the store was reset too, because it had applied removed entries or needs entries that are gone
    */
   truncated (end: number, from: number): boolean {
     const { store } = this
@@ -166,11 +167,11 @@ export class LogReplay {
   }
 
   /**
-   * See {@link Rows.compact}. Once the table is small, a file of rows from the time of the burst is replaced, so that a
-   * start does not have to load it.
+   * See {@link Rows.compact}. Once the table is small again, a large rows file from an earlier burst is replaced, so
+   * that a start does not have to load it.
    */
   compact (mover: RowMover, out: Outbox): number {
-    // A writer would miss rows that move to where it has been.
+    // The rows writer would miss rows that move to numbers that it has already passed.
     if (this.#isLoading || this.#writer !== undefined) return 0
     const { rows } = this.store
     const moves = rows.compact(mover)
@@ -179,7 +180,7 @@ export class LogReplay {
     return moves
   }
 
-  /** Leaves the next start little to fold. */
+  /** Writes a last rows file, so that the next start has little to replay. */
   async close (): Promise<void> {
     if (this.#isLoading || this.#waits || this.#bytes < replayLimits.unsavedBytesMax) return
     const writer = new RowsWriter(this.store)
@@ -193,16 +194,16 @@ export class LogReplay {
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
       else this.#begin(end > this.#cutTo ? undefined : reader?.store)
     } catch {
-      // One that cannot be read is none: the log says the same.
+      // An unreadable rows file is ignored, because replaying the log gives the same rows.
       this.#begin(undefined)
     }
   }
 
-  /** @param store  as the newest file has it */
+  /** @param store  the store that was loaded from the newest rows file */
   #begin (store: PendingStore | undefined): void {
     this.#isLoading = false
     const { firstOffset } = this.#replica.log
-    // What stood between it and the log's beginning may have ended some of its rows.
+    // If the file ends before the log begins, the missing entries may have ended some of its rows.
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store
@@ -249,7 +250,7 @@ export class LogReplay {
   }
 }
 
-/** Whether these batches out of a file follow each other, and those that may mean something to a store are as they were written. */
+/** Whether batches read from a file have consecutive offsets, and the control batches among them are undamaged. */
 function areSound (batches: Uint8Array): boolean {
   let next = baseOffsetOf(batches, 0)
   for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {

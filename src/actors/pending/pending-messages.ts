@@ -3,7 +3,7 @@
  * serves requests about them. It writes all of that into the partition's own log.
  *
  * ```
- *  Intake -> log;  wheel -> Deliveries -> log;  Questions -> log
+ *  Intake -> log;  wheel -> Deliveries -> log;  Queries -> log
  * ```
  */
 import type { Message } from '../../base/effect.ts'
@@ -31,7 +31,7 @@ import { Queries } from './queries.ts'
 import type { PendingSpaceRead } from './disk-space.ts'
 import type { PendingRetry } from './row-bodies.ts'
 
-/** Something is left that could not be done before: the wheel did not listen, or there were too many questions for one turn. */
+/** Resumes postponed work: the wheel was unreachable, or there were too many requests for one turn. */
 interface PendingAgain extends Message {
   readonly kind: 'pending-again'
 }
@@ -44,18 +44,18 @@ export type PendingEvent =
   PendingSpaceRead |
   WheelDue
 
-/** A wheel that crashed is back by then. */
+/** A crashed wheel has restarted after this time. */
 const wheelRestartMs = 1000
 const nextTurnMs = 1
-/** Where nothing was ever put. */
+/** An empty store, for partitions that never had a pending message. */
 const noStore = new PendingStore(Infinity)
 
 export interface PendingSize {
   readonly messages: number
-  /** Half messages that wait for an operator. */
+  /** The number of half messages that wait for an operator. */
   readonly inDoubt: number
   readonly bytes: number
-  /** Of files that are kept for them alone. */
+  /** The size of the segments that are kept only for pending messages. */
   readonly keptBytes: number
 }
 export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0 }
@@ -63,7 +63,9 @@ export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, 
 export type PendingMessagesOptions = PendingOptions & DeliveriesOptions & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
-  /** Whether the wheel doubts the clock at the monotonic moment `now`. By default it never does. */
+  /**
+   * Returns the clock jump that the wheel has not yet accepted at the monotonic time `now`. By default there is none.
+   */
   readonly clockJump?: (now: number) => ClockJump | undefined
   readonly limits: () => HalfLimits & IntakeLimits
 }
@@ -75,7 +77,7 @@ export class PendingMessages extends Pending {
   readonly #queries: Queries
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
-  /** There were too many questions for one turn. */
+  /** Whether responses are paused until the next turn, because there were too many requests for this one. */
   #pauses = false
   #delivered = 0
   #cancelled = 0
@@ -88,13 +90,13 @@ export class PendingMessages extends Pending {
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
     this.#queries = new Queries(options.replica, this.busy, options.limits, row => {
-      // It may be due for a check only later.
+      // The row's next check may still be registered with the wheel.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
     })
   }
 
-  /** As leader; on followers nothing counts. */
+  /** The size of the pending messages on a ready leader. Other replicas report zero. */
   get size (): PendingSize {
     const { log } = this.replica
     if (!this.isReady) return nothingPending
@@ -190,12 +192,12 @@ export class PendingMessages extends Pending {
 
   override async close (): Promise<void> {
     this.#deliveries.stop()
-    // The wheel stays when the partition leaves its thread.
+    // The wheel outlives a partition that leaves its thread.
     if (this.isReady) this.#alarms.forget(this.out)
     await super.close()
   }
 
-  // ---- what the store tells
+  // ---- callbacks of the store
 
   set (row: number): void {
     if (!this.isReady) return
@@ -232,7 +234,7 @@ export class PendingMessages extends Pending {
   protected compact (out: Outbox): void {
     const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
     if (!hasMoved || !this.isReady) return
-    // The wheel and the queue of due rows know the old numbers.
+    // The wheel and the queue of due rows still have the old row numbers.
     this.#deliveries.forgetDue()
     this.#alarms.begin(out)
     this.#alarms.flush(out)
@@ -253,7 +255,7 @@ export class PendingMessages extends Pending {
     else this.#queries.add(request, out)
   }
 
-  /** A question has ended without an answer. @returns whether it was the one that watches the wheel */
+  /** Handles a request that ended without a reply. Returns whether it was the request that watches the wheel. */
   #onUndeliverable ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
     if (!this.#alarms.onUndeliverable(correlation)) return false
     if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
@@ -286,19 +288,21 @@ export class PendingMessages extends Pending {
     const isWriting = this.relocation.isRunning || (this.#deliveries.isBusy && !this.space.isShortForDeliveries)
     this.relocation.window.advance()
     this.#deliveries.window.advance()
-    // A commit is refused only by a new measurement.
+    // Only a fresh measurement may reject a commit.
     if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
     this.space.watch(store, appendedBytes, isWriting, now, out)
     this.#deliveries.advance(store, out)
   }
 
   get #mayRespond (): boolean {
-    // While it hands over it may lead no more, and is told so later.
+    // During a leadership transfer, the replica may lose its role before this object is notified.
     return !this.#pauses && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
       this.#queries.isDue(this.store ?? noStore)
   }
 
-  /** The wheel says at once that they are due, unless they got another time, or the clock was put back. */
+  /**
+   * Registers rows for a retry. The wheel reports them at once, unless they were rescheduled or the clock was set back.
+   */
   #again (rows: readonly number[]): void {
     for (const row of rows) if (this.store!.rows.state(row) !== 0) this.#alarms.set(row)
   }

@@ -24,9 +24,9 @@ import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 
 export interface PendingOptions extends RelocationOptions {
-  /** Knows on every replica where the first row was put into the log. */
+  /** The partition's state on every replica. `pendingFrom` is the offset at which the first row was put. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
-  /** The date at the monotonic moment `now`, in milliseconds. */
+  /** Returns the wall-clock time at the monotonic time `now`, in milliseconds. */
   readonly wallMs: (now: number) => number
 }
 
@@ -37,19 +37,19 @@ export abstract class Pending implements RowsWatcher {
   protected readonly space: DiskSpace
   protected readonly relocation: Relocation
   readonly #keptFiles: KeptFiles
-  /** Undefined: nothing was ever put into this log. */
+  /** Undefined until the first row is put into this log. */
   protected replay: LogReplay | undefined
-  /** The term in which this replica leads; 0: it does not, or was deposed. */
+  /** The term in which this replica leads, or 0 if it is not the leader. */
   protected term = 0
-  /** Where the log ended when that began. */
+  /** The log end offset when this replica became the leader. */
   #ledFrom = 0
-  /** The leader is established and has replayed the log up to there: it may write to its rows. */
+  /** Whether the leader is established and has replayed the log up to `#ledFrom`, so that it may write to its rows. */
   protected isReady = false
-  /** The store begins anew: what was known of its rows is void. */
+  /** Whether a truncation has reset the store, which invalidates all state about its rows. */
   #isCut = false
-  /** The table of rows has more to move before it is small again. */
+  /** Whether more rows have to move before the table is small again. */
   #isCompacting = false
-  /** For the callbacks of the store. */
+  /** The outbox that the store's callbacks use. */
   protected out!: Outbox
 
   constructor (options: PendingOptions) {
@@ -62,17 +62,17 @@ export abstract class Pending implements RowsWatcher {
 
   // ---- what messages and jobs do differently
 
-  /** No request waits for its response. */
+  /** Whether no request is waiting for its response. */
   abstract get isIdle (): boolean
   /** Appends a client's batch if it has delayed messages. Returns undefined if it has none. */
   abstract take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined
-  /** All requests of the turn are here: what they come to is written as one batch. */
+  /** Called after the last request of a turn, to write the resulting entries as one batch. */
   abstract endTurn (out: Outbox, now: number): void
   abstract set (row: number): void
   abstract ended (row: number, id: number, outcome: PendingStatus): void
-  /** The leader has become ready. */
+  /** Called when the leader has become ready. */
   protected abstract begin (out: Outbox): void
-  /** Does what has become possible. Called after each event, on every replica. */
+  /** Continues any work that has become possible. Called after each event, on every replica. */
   protected abstract progress (out: Outbox, now: number): void
   /** Calls {@link moveRows}, and updates whatever refers to rows by their numbers. */
   protected abstract compact (out: Outbox): void
@@ -83,13 +83,13 @@ export abstract class Pending implements RowsWatcher {
     return this.replay?.store
   }
 
-  /** Of messages that are pending, behind the log's start. */
+  /** The bytes of the pending messages in segments that consumers can still read. */
   get hiddenBytes (): number {
     const rows = this.store?.rows
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
   }
 
-  /** Rows have entries in flight, or are about to. */
+  /** Whether any rows have entries in flight, or are about to. */
   get isDelivering (): boolean {
     return this.relocation.isRunning || this.busy.count > 0
   }
@@ -97,21 +97,21 @@ export abstract class Pending implements RowsWatcher {
   get needsSync (): boolean {
     return this.#keptFiles.needsSync
   }
-  /** Retention must not wait for its next check: the disk is nearly full. */
+  /** Whether retention must run before its next scheduled check, because the disk is nearly full. */
   get needsPromptRetention (): boolean {
     return this.space.isShort
   }
-  /** {@link releaseFiles} has something to do. */
+  /** Whether {@link releaseFiles} has work to do. */
   get needsMaintenance (): boolean {
     const { store } = this
     return store !== undefined && (this.#keptFiles.isOutdated(store) || this.space.isShort || this.#isCompacting)
   }
 
-  /** The disk has too little room for more messages: what is pending needs it. */
+  /** Whether the disk is too full for more messages, because the pending ones need the remaining space. */
   get isShortOfSpace (): boolean {
     return this.space.isShort
   }
-  /** What became due meanwhile would be late by as long as a move takes. */
+  /** Whether the partition must stay on its thread, because a move would delay the rows that become due during it. */
   get mustStay (): boolean {
     return this.store !== undefined && this.store.rows.count > 0
   }
@@ -161,7 +161,10 @@ export abstract class Pending implements RowsWatcher {
     this.resume(out, now)
   }
 
-  /** Lets go of files that no pending message needs, and empties those that few do. Call it now and then. */
+  /**
+   * Releases the files that no pending message needs, and relocates messages out of mostly dead ones. Call it
+   * periodically.
+   */
   releaseFiles (out: Outbox): void {
     const { store } = this
     if (store === undefined) return
@@ -170,25 +173,25 @@ export abstract class Pending implements RowsWatcher {
     if (this.isReady) this.relocation.check(store, out)
   }
 
-  /** Gives back the memory of an earlier burst. Call it now and then. */
+  /** Releases the memory of an earlier burst. Call it periodically. */
   shrink (out: Outbox): void {
     if (this.replay === undefined) return
     this.relocation.shrink()
     this.compact(out)
   }
 
-  /** Call it now and then while the partition is written to. */
+  /** Call it periodically while the partition is being written to. */
   checkSpace (out: Outbox, now: number): void {
     if (this.store !== undefined) this.space.check(this.store, now, out)
   }
 
-  /** This replica leads no more, or in another term: who waits is told before anything else is said. */
+  /** Called when this replica's term as leader ends. Waiting requests are rejected before any other message is sent. */
   deposed (out: Outbox): void {
     this.term = 0
     this.stop(out)
   }
 
-  /** The log was cut, or begins anew. */
+  /** Called after the log was truncated or reset. */
   truncated (end: Offset): void {
     const { state } = this.#options
     if (this.replay?.truncated(end, state.pendingFrom ?? end) !== true) return
@@ -197,7 +200,7 @@ export abstract class Pending implements RowsWatcher {
   }
 
   async close (): Promise<void> {
-    // Its share of the thread's memory goes back.
+    // Release the relocation's share of the thread's write window.
     this.relocation.stop()
     await this.replay?.close()
   }
@@ -217,7 +220,7 @@ export abstract class Pending implements RowsWatcher {
     this.progress(out, now)
   }
 
-  /** The leader was deposed, or the store begins anew: nothing that is in flight counts any more. */
+  /** Discards all work in flight, because the leader was deposed or the store was reset. */
   protected stop (_out: Outbox): void {
     this.isReady = this.#isCut = false
     this.#keptFiles.stop()
@@ -231,7 +234,7 @@ export abstract class Pending implements RowsWatcher {
     return this.#isCompacting
   }
 
-  /** In whole milliseconds, as it stands in batches. */
+  /** Returns the wall-clock time in whole milliseconds, as batches store it. */
   protected dateMs (now: number): number {
     return Math.floor(this.#options.wallMs(now))
   }

@@ -1,4 +1,7 @@
-/** What pending messages need of their partition's replica, and of its log: the model in `test/actors/pending/model` stands in for both. */
+/**
+ * The parts of a partition's replica and log that pending messages use. The model checker in
+ * `test/actors/pending/model` substitutes both.
+ */
 import type { Log } from '../../log/log.ts'
 import type { Replica } from '../../replica/replica.ts'
 
@@ -24,15 +27,15 @@ export interface PendingLog extends
     'onAppend'
   >
 {
-  /** Oldest first; the last one takes the appends. */
+  /** All segments, oldest first. The last one is the active segment. */
   readonly segments: readonly LogFile[]
-  /** Those of them that clients get something of. */
+  /** The segments that clients can still fetch records from. */
   readonly readableSegments: readonly LogFile[]
   readonly config: { readonly segmentBytesMax: number }
 }
 
 export interface PendingState {
-  /** A batch for readers stands in the log. */
+  /** Notifies the partition's state that a batch visible to consumers was appended at `offset`. */
   remember(batch: Uint8Array, offset: number): void
 }
 

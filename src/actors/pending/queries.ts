@@ -1,11 +1,11 @@
 /**
- * Answers what a leader is asked about pending messages. What is said is true of the whole partition: the store has taken in all that was
- * committed when the question came, and other replicas have confirmed since that this one leads.
+ * Serves requests about pending messages on the leader. Responses are linearizable (ReadIndex): the store has applied
+ * everything that was committed when the request arrived, and other replicas have since confirmed the leader.
  *
  * ```
- *  pending-command, pending-list -> waits for both -> query, list     answered
- *                                              -> cancel, change  an entry for each row, one batch for all of a turn -> folded: answered
- *                                              -> commit          delivered at once -> folded: answered
+ *  request -> ReadIndex -> query, list      respond at once
+ *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
+ *                       -> commit           deliver at once -> applied: respond
  * ```
  */
 import {
@@ -36,10 +36,10 @@ import { describeGone, describeRow } from './describe-row.ts'
 
 const queriesMax = 1000
 export const listedMax = 1000
-/** Rows that are looked at in a turn, and those of one request more. */
+/** The rows that one turn examines. The turn's last request may exceed this limit. */
 const rowsPerTurnMax = 16_384
 
-/** A request whose messages are not all answered for. */
+/** A request that does not have a result for each of its messages yet. */
 interface Open {
   readonly request: PendingCommand
   readonly messages: PendingMessage[]
@@ -53,12 +53,12 @@ export class Queries {
   readonly #deliver: (row: number) => void
   #nowMs = 0
   readonly #waiting: ReadIndexQueue<PendingRequest>
-  /** Begun: some of their messages wait for an entry of theirs, or of somebody else's. */
+  /** The started requests. Some of their messages wait for an entry in flight, their own or another operation's. */
   readonly #open = new Set<Open>()
   readonly #ends = new EntryWriter()
   readonly #changes = new EntryWriter()
 
-  /** @param deliver  delivers the message of a row, which is busy, whatever time it is */
+  /** @param deliver  delivers the message of a busy row, regardless of its due time */
   constructor (
     replica: PendingReplica,
     busy: BusyRows,
@@ -76,9 +76,9 @@ export class Queries {
     return this.#waiting.count + this.#open.size
   }
 
-  /** Takes in a request that came to the leader. */
+  /** Queues a request that reached the leader. */
   add (request: PendingRequest, out: Outbox): void {
-    // What an earlier leader has committed is not known yet.
+    // The leader does not know yet what earlier leaders have committed.
     if (!this.#replica.established) {
       return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     }
@@ -89,14 +89,14 @@ export class Queries {
     out.turnEnd()
   }
 
-  /** Whether the oldest can be answered now, or something can be written for those whose row has become free. */
+  /** Whether the oldest request can be served now, or entries are waiting to be appended for rows that were freed. */
   isDue (store: PendingStore): boolean {
     return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#waiting.hasReady(store.end)
   }
 
   /**
-   * Answers what can be answered now. Call it once a turn: what is written becomes one batch. A list looks at all rows, so others may have to
-   * wait for the next turn.
+   * Serves the requests that are ready. Call it once per turn, so that their entries share a batch. A list request
+   * scans all rows, so later requests may have to wait for the next turn.
    */
   respond (store: PendingStore, totals: () => PendingTotals, nowMs: number, out: Outbox): void {
     this.#nowMs = nowMs
@@ -107,13 +107,13 @@ export class Queries {
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
       else this.#begin(request, store, out)
     }
-    // While it hands over it writes nothing: it may do so again in a moment, or lead no more.
+    // The leader cannot append during a leadership transfer. It will soon either resume or be deposed.
     if (!this.#replica.canAppend) return
     if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, nowMs, out)
     if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, nowMs, out)
   }
 
-  /** The lead is lost: nobody knows what becomes of what was begun. */
+  /** Rejects all requests after the loss of leadership. The outcome of those already started is unknown. */
   stop (out: Outbox): void {
     const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ request }) => request)]
     this.#open.clear()
@@ -142,7 +142,7 @@ export class Queries {
       return this.#respondOne(open, index, describeGone(offset, ownId, store), out)
     }
     if (action === 'query') return this.#respondOne(open, index, describeRow(row, store), out)
-    // Its entry is under way: what became of it says what can still be done.
+    // The row has an entry in flight, whose outcome decides what the request can still do.
     if (this.#busy.has(row)) {
       const id = rows.id(row)
       return this.#busy.wait(row, (outcome, out) => {
@@ -151,7 +151,8 @@ export class Queries {
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
     }
-    // A delayed message is cancelled or gets another time, a half message is decided: others are told what it is.
+    // Only delayed messages can be cancelled or rescheduled, and only half messages can be decided. For any other
+    // combination, the response describes the row unchanged.
     const isHalf = rows.state(row) !== RowState.waiting
     if (isHalf !== (action === 'commit' || action === 'roll-back')) {
       return this.#respondOne(open, index, describeRow(row, store), out)
@@ -172,12 +173,12 @@ export class Queries {
     if (action === 'cancel') this.#ends.finish(id, PendingStatus.cancelled, 0)
     else if (action === 'roll-back') this.#ends.finish(id, PendingStatus.rolledBack, 0)
     else if (action === 'commit') this.#deliver(row)
-    // A time that has passed means now: the message is not late by all that.
+    // A time in the past means now, so that the message does not count as delivered late.
     else this.#changes.change(id, Changed.due, { due: Math.max(dueMs ?? 0, this.#nowMs) })
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
-      // What is to be delivered and is still there could not be read, or the log had no room for it.
+      // If the row still exists after a commit, its body could not be read or the log had no space for it.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
       this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
     })

@@ -1,13 +1,14 @@
 /**
- * Gives the disk back what dead messages take, as leader: files that readers get nothing of any more are kept for the few pending messages in
- * them. When those are a small part of such files, they are written again at the log's end, and the files go.
+ * Reclaims the disk space of dead messages, on the leader. Segments below the log start offset are kept as long as they
+ * hold pending messages. When those messages are a small part of the segments, the leader writes them again at the end
+ * of the log, and the segments can be deleted.
  *
  * ```
- *  kept files  [ m . . . . . ] [ . . m . . m ] [ . m . . . . ] | what readers see            m: pending; the rest is dead
- *                 |                 |     |                                  carried [ m m m ]
- *                 +-----------------+-----+--------------------------------------^
+ *  kept files  [ m . . . . . ] [ . . m . . m ] [ . m . . . . ] | what readers see       m: pending; the rest is dead
+ *                |                   |     |                                relocated [ m m m ]
+ *                +-------------------+-----+--------------------------------------------^
  * ```
- * One round goes once through all rows and empties all the files that {@link planRelocation} chose.
+ * A round visits each row once, and empties all the files that {@link planRelocation} chose.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -27,20 +28,20 @@ import { WriteWindow } from './write-window.ts'
 
 const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
-/** Each of them is open while the batch is read. */
+/** The files that one batch may read from. All of them are open during the read. */
 const batchFilesMax = 32
-/** Numbers of rows that are looked at in one step. */
+/** The row numbers that one step examines. */
 const stepRows = 65_536
 const pauseMs = 1
-/** While memory or the measurement of the disk allows no more. */
+/** The retry interval while the write window is full or the disk must be measured again. */
 const waitMs = 5
-/** What the entry of a message or job with short names takes. */
+/** The size of the entry for a message or job with short names. */
 const typicalEntryBytes = 56
 
 interface Round {
-  /** Exclusive: the messages of all files below it are carried. */
+  /** The round relocates the messages of all segments below this offset. */
   readonly end: number
-  /** The first number of a row that was not looked at. */
+  /** The first row number that the round has not examined yet. */
   next: number
 }
 interface Batch extends RowBodies {
@@ -61,7 +62,7 @@ export interface RelocationOptions {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   readonly share: TurnShare
-  /** The partition belongs to `__jobs`: its rows and entries have more columns. */
+  /** Whether the partition belongs to `__jobs`, whose rows and entries have more columns. */
   readonly holdsJobs?: boolean
 }
 
@@ -74,11 +75,14 @@ export class Relocation {
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
-  /** Exclusive: the last batch counts when the store is there. */
+  /** The end offset of the last appended batch. No new round starts until the store has reached it. */
   #appendedEnd = 0
-  /** The first file of the last round. */
+  /** The oldest segment of the previous round. */
   #oldest = -1
-  /** The largest average of a batch so far. If long own ids counted as dead bytes, they would be carried for ever. */
+  /**
+   * The largest average entry size of any batch so far. If long idempotency keys counted as dead bytes, their messages
+   * would be relocated again and again.
+   */
   #entryBytes = typicalEntryBytes
 
   constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusyRows, space: DiskSpace) {
@@ -94,7 +98,7 @@ export class Relocation {
     return this.#round !== undefined
   }
 
-  /** Begins a round if there is reason to. Call it now and then. */
+  /** Starts a round if one is worthwhile. Call it periodically. */
   check (store: PendingStore, out: Outbox): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
     const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes)
@@ -113,7 +117,7 @@ export class Relocation {
     } else if (message.relocated === this.#reading) this.#append(message.relocated, store, dateMs, out)
   }
 
-  /** Gives back the buffer of an earlier round. */
+  /** Releases the buffer of an earlier round. */
   shrink (): void {
     this.#entries.shrink()
   }
@@ -125,7 +129,9 @@ export class Relocation {
     this.window.clear()
   }
 
-  /** Picks the next messages of the files. Busy and open ones leave by themselves, or are found in the next round. */
+  /**
+   * Picks the next messages to relocate. Busy and open rows are skipped: they end anyway, or the next round finds them.
+   */
   #step (round: Round, store: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend || this.#space.relocationBytes <= 0) {
       this.#round = undefined
@@ -179,7 +185,7 @@ export class Relocation {
     this.window.appended(bytes)
     this.#resume(store, pauseMs, out)
     if (left.length === 0) return
-    // They stay where they are, and may have become due meanwhile.
+    // These rows were not relocated, and may have become due while they were busy.
     for (const row of left) this.#busy.free(row, out)
     retryLater(left, this.#replica, out)
     if (this.#replica.canAppend) this.#replica.cannotRead(table.segment(left[0]!) as Offset, out)

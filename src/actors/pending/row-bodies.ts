@@ -9,7 +9,9 @@ import type { PendingReads } from './reads.ts'
 
 /** Bodies with a smaller gap between them are read as one. */
 const gapBytesMax = 8192
-/** All gaps of one read together: they take memory too, and may be a hundred times as large as the bodies. */
+/**
+ * Limits the total of all gaps in one read. Gaps use memory too, and could be a hundred times larger than the bodies.
+ */
 const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
 const retryMs = 1000
@@ -20,18 +22,18 @@ export interface PendingRetry extends Message {
   readonly term: number
 }
 
-/** Schedules rows again whose bodies could not be read, or whose entries the log did not take. */
+/** Schedules a retry for rows whose bodies could not be read, or whose entries could not be appended. */
 export function retryLater (rows: readonly number[], { term }: PendingReplica, out: Outbox): void {
   out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
 }
 
 export interface RowBodies {
   readonly rows: readonly number[]
-  /** In the order of `rows`; undefined: it could not be read. */
+  /** The bodies in the order of `rows`. A body that could not be read is undefined. */
   readonly bodies: Array<Uint8Array | undefined>
 }
 
-/** What is read of one file, and where the wanted bodies will be among all that. */
+/** The ranges to read from one file (`pieces`), and the positions of the wanted bodies in the result (`parts`). */
 interface FilePieces {
   readonly segment: number
   readonly pieces: Array<{ readonly position: number, bytes: number }>

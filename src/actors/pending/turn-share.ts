@@ -1,28 +1,30 @@
 /**
- * What the partitions of a thread deliver in one loop turn, all together: some milliseconds' work. When a million messages are due at once,
- * clients of other topics get their answers in between.
+ * The delivery budget that all partitions of a thread share in one event loop turn: a few milliseconds of work. Even
+ * when a million messages are due at once, clients of other topics get their responses in between.
  */
 const workMax = 1 << 20
-/** What a message costs besides its bytes, as if it had so many more. */
+/** The fixed cost of a message, expressed in bytes. */
 const messageWork = 1024
 
 export class TurnShare {
-  /** Bytes that the thread's partitions have picked to deliver or carry so far; counted by {@link WriteWindow}. */
+  /**
+   * The total bytes that the thread's partitions have picked to deliver or relocate, counted by {@link WriteWindow}.
+   */
   takenBytes = 0
-  /** The part of them that is not durable yet. */
+  /** The part of `takenBytes` that is not durable yet. */
   inFlightBytes = 0
   readonly #turn: () => number
   readonly #workMax: number
   #of = -1
   #left = 0
 
-  /** @param turn  counts the thread's turns */
+  /** @param turn  returns the number of the thread's current turn */
   constructor (turn: () => number, bytesMax = workMax) {
     this.#turn = turn
     this.#workMax = bytesMax
   }
 
-  /** Whether the rest is for the next turn. */
+  /** Whether this turn's budget is used up, so that further deliveries must wait for the next turn. */
   get isSpent (): boolean {
     const turn = this.#turn()
     if (turn !== this.#of) this.#left = this.#workMax
@@ -30,7 +32,7 @@ export class TurnShare {
     return this.#left <= 0
   }
 
-  /** A message is delivered in this turn. */
+  /** Charges the delivery of one message to this turn's budget. */
   spend (bytes: number): void {
     this.#left -= messageWork + bytes
   }

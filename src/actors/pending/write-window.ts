@@ -1,18 +1,18 @@
 /**
- * Limits the memory of what the leader writes on its own initiative: deliveries and carried messages. Their bytes
- * count from the moment when their rows are picked until they are durable, for all partitions of a thread together.
+ * Limits the memory for the writes that the leader initiates itself: deliveries and relocations. Their bytes count from
+ * when their rows are picked until they are durable, for all partitions of a thread together.
  */
 import type { PendingLog } from './ports.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** The same as for the batches of producers. Tests make it less. */
+/** The same limit as for producers' batches. Tests lower it. */
 export const windowLimits = { threadBytesMax: 64 << 20 }
 
 export class WriteWindow {
   readonly #log: PendingLog
   readonly #share: TurnShare
   #bytes = 0
-  /** Oldest first: `bytes` are free again when the log is durable up to `end`. */
+  /** The appended writes, oldest first. `bytes` are released when the log is durable up to `end`. */
   #appended: Array<{ readonly end: number, readonly bytes: number }> = []
 
   constructor (log: PendingLog, share: TurnShare) {
@@ -25,13 +25,13 @@ export class WriteWindow {
     return this.#share.inFlightBytes < windowLimits.threadBytesMax / (this.#bytes === 0 ? 1 : 2)
   }
 
-  /** Bodies of this size are about to be read. */
+  /** Reserves memory for bodies that are about to be read. */
   take (bytes: number): void {
     this.#share.takenBytes += bytes
     this.#add(bytes)
   }
 
-  /** Bytes that were taken have been appended, or given up. */
+  /** Records that reserved bytes were appended or abandoned. */
   appended (bytes: number): void {
     this.#appended.push({ end: this.#log.logEndOffset, bytes })
   }
