@@ -183,7 +183,8 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('change', async () =>
       (await this.#database.run(
         `
-      UPDATE ${this.#jobs} SET sort_key = ${now} + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND sort_key > ${now}
+      UPDATE ${this.#jobs} SET sort_key = ${now} + ttr_ms
+      WHERE id = ? AND state = 'reserved' AND token = ? AND sort_key > ${now}
     `,
         [id, Buffer.from(token)]
       )).affectedRows === 1, id)
@@ -333,9 +334,8 @@ export class MySQLStorage implements JobStorage {
       [topics.map(topic => Buffer.from(topic))]
     )
     if (found.length === 0) return []
-    const heads = found.map(() =>
-      `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ?)`
-    )
+    const heads = found.map(() => `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order)
+        WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ?)`)
     const next = await this.#database.rows(`${heads.join(' UNION ALL ')} ORDER BY sort_key, id LIMIT ?`, [
       ...found.flatMap(row => [row['topic'] as Buffer, count]),
       count
@@ -352,7 +352,8 @@ export class MySQLStorage implements JobStorage {
     for (const share of shares) {
       const rows = await session.rows(
         `
-        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
+        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready'
+        ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
       `,
         share
       )
@@ -406,7 +407,8 @@ export class MySQLStorage implements JobStorage {
     if (times.now < times.clock) {
       const clamp = async (): Promise<number> =>
         (await this.#database.run(`
-        UPDATE ${this.#jobs} SET sort_key = ${now} + wait_ms WHERE ${isTimed} AND sort_key > ${now} + wait_ms LIMIT ${clampJobsMax}
+        UPDATE ${this.#jobs} SET sort_key = ${now} + wait_ms
+        WHERE ${isTimed} AND sort_key > ${now} + wait_ms LIMIT ${clampJobsMax}
       `)).affectedRows
       while (await clamp() === clampJobsMax);
     }
@@ -418,7 +420,8 @@ export class MySQLStorage implements JobStorage {
     await this.#database.transact(async session => {
       const rows = await session.rows(
         `
-        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue} LIMIT ${sweepJobsMax} FOR UPDATE SKIP LOCKED
+        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue}
+        LIMIT ${sweepJobsMax} FOR UPDATE SKIP LOCKED
       `,
         [topics]
       )

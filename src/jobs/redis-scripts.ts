@@ -20,14 +20,17 @@ import { sweepJobsMax } from './storage.ts'
 export const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique'] as const
 
 const common = `
-local keys = { ready = KEYS[1], delayed = KEYS[2], reserved = KEYS[3], buried = KEYS[4], jobs = KEYS[5], bodies = KEYS[6], clock = KEYS[7], unique = KEYS[8] }
+local keys = {
+  ready = KEYS[1], delayed = KEYS[2], reserved = KEYS[3], buried = KEYS[4],
+  jobs = KEYS[5], bodies = KEYS[6], clock = KEYS[7], unique = KEYS[8]
+}
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
 local function load (id)
   local packed = redis.call('HGET', keys.jobs, id)
   local job = packed and cmsgpack.unpack(packed)
-  -- Older versions of this library keep the field without knowing it, also when they kick the job.
+  -- Older versions of this library preserve this field without knowing it, even when they kick the job.
   if job then job.crashes = math.min(job.crashes or 0, job.attempts) end
   return job
 end
@@ -42,7 +45,7 @@ local function move (id, job, state, wait, token)
   if now > tonumber(redis.call('GET', keys.clock) or 0) then redis.call('SET', keys.clock, now) end
 end
 
--- Without a token: whether nobody has the job.
+-- Whether the token holds the job or, without a token, whether the job is unreserved.
 local function isHeld (id, job, token)
   if token == '' then return job.state ~= 'reserved' end
   return job.state == 'reserved' and job.token == token and tonumber(redis.call('ZSCORE', keys.reserved, id)) > now
@@ -60,7 +63,7 @@ local ids = {}
 for i = 1, #ARGV, 6 do
   local id, delay, unique = ARGV[i], tonumber(ARGV[i + 2]), ARGV[i + 5]
   local known = unique ~= '' and redis.call('HGET', keys.unique, unique)
-  -- An earlier version of this library deletes jobs without their unique ids.
+  -- An earlier version of this library deletes jobs but leaves their unique ids behind.
   if known and redis.call('HEXISTS', keys.jobs, known) == 1 then
     id = known
   else
@@ -86,7 +89,9 @@ for _, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
   local job = load(id)
   job.attempts = job.attempts + 1
   move(id, job, 'reserved', job.ttr, ARGV[2])
-  for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id) }) do found[#found + 1] = value end
+  for _, value in ipairs({
+    id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id)
+  }) do found[#found + 1] = value end
 end
 return found
 `),
@@ -122,7 +127,7 @@ return 1
   /** Returns the milliseconds until the next deadline, or -1 if there is none. */
   sweep: script(`
 local timed = { keys.delayed, keys.reserved }
--- The clock was put back: from now on nothing waits longer than its delay or its TTR.
+-- If the clock was set back, clamp deadlines so that no job waits longer than its delay or TTR from now.
 if now < tonumber(redis.call('GET', keys.clock) or 0) then
   for _, key in ipairs(timed) do
     for _, id in ipairs(redis.call('ZRANGE', key, 0, -1)) do redis.call('ZADD', key, 'LT', now + load(id).wait, id) end
@@ -155,7 +160,9 @@ for _, id in ipairs(ARGV) do
   if job then
     local isTimed = job.state == 'delayed' or job.state == 'reserved'
     local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
-    for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), job.state, left }) do found[#found + 1] = value end
+    for _, value in ipairs({
+      id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), job.state, left
+    }) do found[#found + 1] = value end
   end
 end
 return found

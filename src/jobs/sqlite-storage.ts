@@ -187,8 +187,8 @@ export class SQLiteStorage implements JobStorage {
         ? ['delayed', '?', now + delayMs]
         : ['ready', 'coalesce(?, priority)', priority]
       return this.#statement(`
-        UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?, token = NULL,
-          attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
+        UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?,
+          token = NULL, attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
           crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END
         WHERE id = ? AND ${isHeld}
       `).run(...ranks, priority, delayMs, Number(isPostponed(token, outcome)), id, ...holder).changes === 1
@@ -246,7 +246,8 @@ export class SQLiteStorage implements JobStorage {
 
   #usedBytes (): number {
     const { bytes } = this.#statement(
-      'SELECT (page_count - freelist_count) * page_size AS bytes FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
+      'SELECT (page_count - freelist_count) * page_size AS bytes ' +
+        'FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
     ).get() as { bytes: number }
     return bytes
   }
