@@ -225,7 +225,10 @@ function failure (error: unknown, full?: ReadonlySet<string>): unknown {
   if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
   const { code, message, canRetry } = error
   if (full?.has(code) === true) {
-    return new RingMQError('QUEUE_FULL', `the brokers take no more jobs: ${message}`, { canRetry: true, cause: error })
+    return new RingMQError('QUEUE_FULL', `the brokers accept no more jobs: ${message}`, {
+      canRetry: true,
+      cause: error
+    })
   }
   return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}`, {
     canRetry,

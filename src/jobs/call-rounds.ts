@@ -80,6 +80,8 @@ export class CallRounds<Kind extends string> {
 
   async #start ({ requestedMs, run, reject }: Call<Kind>): Promise<void> {
     if (systemClock.monotonicMs() < Math.max(requestedMs, this.#respondedMs) + this.#silentMsMax) await run()
-    else reject(new RingMQError('UNAVAILABLE', 'the calls before this one got no answer', { canRetry: true }))
+    else {
+      reject(new RingMQError('UNAVAILABLE', 'timed out behind earlier calls that got no response', { canRetry: true }))
+    }
   }
 }

@@ -420,7 +420,7 @@ export class JobQueue {
     this.#held.drop(job)
     return new RingMQError(
       'NOT_RESERVED',
-      `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms was over`
+      `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms expired`
     )
   }
 
@@ -432,7 +432,7 @@ export class JobQueue {
 
   async #open (): Promise<void> {
     if (storagesInUse.has(this.#storage)) {
-      throw new RingMQError('INVALID_ARGUMENT', 'another queue has this storage: make a new one for each queue')
+      throw new RingMQError('INVALID_ARGUMENT', 'another queue uses this storage: create a new one for each queue')
     }
     storagesInUse.add(this.#storage)
     try {
@@ -464,7 +464,7 @@ export class JobQueue {
   }
 
   async #release (): Promise<void> {
-    this.#cutting.abort(new RingMQError('CLOSED', 'the queue stops'))
+    this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
     if (!this.#held.isIdle) {
       await within(reactMsMax, this.#held.idle())
       // A job that was reserved without a task stays reserved, because its worker may continue, even in another
@@ -477,7 +477,9 @@ export class JobQueue {
     await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
     this.#isClosed = true
     for (const { job } of this.#held.all()) this.#held.drop(job)
-    this.#calls.abandon(new RingMQError('CLOSED', 'the queue stopped first: the call may have had its effect'))
+    this.#calls.abandon(
+      new RingMQError('CLOSED', 'the queue stopped with the call in flight: it may have had its effect')
+    )
     if (!this.#isStarted) return
     const { expired } = this.#lifecycle
     const closing = this.#closeStorage()

@@ -122,7 +122,7 @@ export class Reservation {
     const leftMs = this.#deadlineMs - this.#backOff.msMax - systemClock.monotonicMs()
     this.#cancelTimeout = startTimer(Math.max(0, leftMs), () => {
       this.#hasHung = true
-      this.#abandoned.reject(new RingMQError('NOT_RESERVED', `the handler of job ${id} went on after its timeout`))
+      this.#abandoned.reject(new RingMQError('NOT_RESERVED', `the handler of job ${id} kept running after its timeout`))
     })
     this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
   }
@@ -137,7 +137,7 @@ export class Reservation {
     this.#cancelDeadline()
     this.#deadlineMs = nowMs + ttrMs
     this.#cancelDeadline = startDeadline(this.#deadlineMs, () => {
-      this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`))
+      this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} expired`))
     })
     this.#touchIn(Math.max(0, Math.floor(requestedMs + ttrMs * touchFraction - nowMs)), 0)
   }

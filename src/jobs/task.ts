@@ -152,7 +152,7 @@ export class Task<T> {
    */
   start (): void {
     if (this.#lifecycle.state !== 'running') {
-      throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
+      throw new RingMQError('CLOSED', 'the task was stopped: create a new task to continue')
     }
     this.#workers ??= this.#runWorkers()
   }
@@ -180,7 +180,7 @@ export class Task<T> {
   }
 
   async #release (): Promise<void> {
-    this.#cut(new RingMQError('CLOSED', 'the task stops'))
+    this.#cut(new RingMQError('CLOSED', 'the task is stopping'))
     if (this.#workers !== undefined) await within(reactMsMax + giveBackMsMax, this.#workers)
   }
 
@@ -296,7 +296,7 @@ export class Task<T> {
 }
 
 const neverFinished = (id: number, attempts: number): RingMQError =>
-  new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was begun ${attempts} times, and never finished`)
+  new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was started ${attempts} times, and never finished`)
 
 const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
 

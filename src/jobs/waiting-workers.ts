@@ -61,7 +61,7 @@ const claimJobsMax = 1000
 /** The interval for polling jobs that other processes have put. */
 const pollMs = 200
 /** The abort reason for a claim. Without an explicit reason, each abort would create an error with a stack trace. */
-const changed = 'other workers wait by now'
+const changed = 'the waiting workers have changed'
 
 export class WaitingWorkers {
   readonly #storage: JobStorage
@@ -91,7 +91,9 @@ export class WaitingWorkers {
     const { timeoutMs, signal, awaitsClaim = false } = options
     signal?.throwIfAborted()
     if (this.#count >= workersMax) {
-      throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve wait already`, { canRetry: true })
+      throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve are already waiting`, {
+        canRetry: true
+      })
     }
     const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
     const group = JSON.stringify(topics)
