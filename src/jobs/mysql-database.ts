@@ -26,7 +26,7 @@ const rejectionCodes: ReadonlySet<number> = new Set([
   1062, // another program has just put a job with the same unique id
   ...readOnlyErrors
 ])
-const passingErrors: ReadonlySet<number> = new Set([
+const transientErrors: ReadonlySet<number> = new Set([
   1040,
   1203,
   1226, // too many connections, in total or for this user
@@ -158,16 +158,16 @@ const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connection
 /** Server errors have a positive number, while connection errors have only a code. */
 const errnoOf = (error: unknown): number => (error as { errno?: number }).errno ?? 0
 
-function isPassing (error: unknown): boolean {
+function isTransient (error: unknown): boolean {
   const { code, fatal } = error as { code?: string, fatal?: boolean }
-  if (errnoOf(error) > 0) return passingErrors.has(errnoOf(error))
+  if (errnoOf(error) > 0) return transientErrors.has(errnoOf(error))
   if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || code === 'AUTH_SWITCH_PLUGIN_ERROR') return false
   return !isCertificateProblem(error) && (code !== undefined || fatal === true)
 }
 
 function failure (error: unknown): RingMQError {
   if (error instanceof RingMQError) return error
-  const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isPassing(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
+  const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isTransient(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
   const canRetry = code !== 'STORAGE_FAILED'
   return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
 }

@@ -260,11 +260,11 @@ function failure (error: unknown, problem?: Error): RingMQError {
   if (/^OOM /.test(message)) {
     return new RingMQError('QUEUE_FULL', `Redis has no more memory: ${message}`, { canRetry: true, cause })
   }
-  const canRetry = cause.name === 'ReplyError' ? passingReply.test(cause.message) : !isCertificateProblem(cause)
+  const canRetry = cause.name === 'ReplyError' ? transientReply.test(cause.message) : !isCertificateProblem(cause)
   return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `Redis: ${message}`, { canRetry, cause })
 }
 
-const passingReply =
+const transientReply =
   /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|ERR max number of clients)\b/
 
 async function loadPackage (): Promise<IORedis> {

@@ -195,7 +195,7 @@ export class Task<T> {
         else await this.#takeJob()
         failures = 0
       } catch (error) {
-        this.#tell(error, undefined)
+        this.#report(error, undefined)
         await sleep(backOffMs(outageBackOff, ++failures, cryptoRandom), this.#stopping)
       }
     }
@@ -224,7 +224,7 @@ export class Task<T> {
       await this.#dispatch(reservation, worker)
     } catch (error) {
       // The job comes back by itself when its TTR is over.
-      this.#tell(error, job)
+      this.#report(error, job)
     } finally {
       this.#reservations.delete(reservation)
       reservation.close()
@@ -237,7 +237,7 @@ export class Task<T> {
     const { id, attempts, crashes = 0 } = job
     // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
     if (crashes > this.#crashRetries || attempts - 1 - crashes > this.#retries + this.#crashRetries) {
-      this.#tell(neverFinished(id, attempts - 1), job)
+      this.#report(neverFinished(id, attempts - 1), job)
       await reservation.finish({ to: 'buried' })
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)
@@ -268,11 +268,11 @@ export class Task<T> {
       return { to: 'deleted' }
     } catch (error) {
       if (reservation.isCut && this.#onError === print) printCut(job)
-      else this.#tell(error, job)
+      else this.#report(error, job)
       if (reservation.isCut) return givenBack
       const failures = stored.attempts - (stored.crashes ?? 0)
       if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoRandom) }
-      if (reservation.hasHung) this.#tell(neverFinished(job.id, job.attempts), job)
+      if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
       return { to: 'buried' }
     } finally {
       handler.isRunning = false
@@ -290,7 +290,7 @@ export class Task<T> {
   }
 
   /** Calls `onError`. An error from `onError` itself is printed, because it must not end the worker or the process. */
-  #tell (error: unknown, job: Job | undefined): void {
+  #report (error: unknown, job: Job | undefined): void {
     guarded(this.#onError, failure => print(failure, job))(error, job)
   }
 }

@@ -68,7 +68,7 @@ export class OffsetTable {
     let page = this.#pageOf(hashed)
     while (page.count >= loadMax * page.slots.length) {
       if (page.slots.length < pageSlotsMax) this.#resize(page, 2 * page.slots.length)
-      else this.#divide(page, hashed)
+      else this.#split(page, hashed)
       page = this.#pageOf(hashed)
     }
     this.#count++
@@ -108,7 +108,7 @@ export class OffsetTable {
   }
 
   /** Splits a page in two by the next bit of the hash. */
-  #divide ({ slots, bits }: Page, hashed: number): void {
+  #split ({ slots, bits }: Page, hashed: number): void {
     if (bits === this.#bits) {
       this.#pages = this.#pages.flatMap(page => [page, page])
       this.#bits++

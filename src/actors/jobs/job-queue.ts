@@ -106,7 +106,7 @@ export class JobQueue {
   #store!: PendingStore
   #tubes!: Tubes<Claim>
   /** The rows below this number have been sorted into their tubes. */
-  #begun = 0
+  #placedEnd = 0
   #isReady = false
   readonly #open = new OpenRequests<JobRequest>()
   #now = 0
@@ -184,16 +184,16 @@ export class JobQueue {
   begin (store: PendingStore, out: Outbox): void {
     this.#store = store
     this.#tubes = new Tubes(store.rows)
-    this.#begun = 0
+    this.#placedEnd = 0
     this.#views.begin()
-    this.#goOnBeginning(out)
+    this.#placeRows(out)
   }
 
-  #goOnBeginning (out: Outbox): void {
+  #placeRows (out: Outbox): void {
     const { rows } = this.#store
-    const end = Math.min(rows.end, this.#begun + rowsPerTurn)
-    for (let row = this.#begun; row < end; row++) if (rows.state(row) !== 0) this.#place(row, out)
-    this.#begun = end
+    const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
+    for (let row = this.#placedEnd; row < end; row++) if (rows.state(row) !== 0) this.#place(row, out)
+    this.#placedEnd = end
     this.#isReady = end === rows.end
     if (this.#isReady) this.#processDue(out)
     else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
@@ -202,7 +202,7 @@ export class JobQueue {
   /** Rejects all waiting requests, because the leader was deposed or the log was truncated. */
   stop (out: Outbox): void {
     this.#isReady = false
-    this.#begun = 0
+    this.#placedEnd = 0
     this.#claims.stop(out)
     // The outcome of a put or a kick is unknown, so its error must not invite an automatic retry.
     for (const request of this.#open.takeAll()) {
@@ -470,7 +470,7 @@ export class JobQueue {
   /** Called when a job was added or changed, before the requests that wait for it are resumed. */
   set (row: number, out: Outbox): void {
     // A new leader is still sorting rows into tubes, and will reach this row later.
-    if (!this.#isReady && row >= this.#begun) return
+    if (!this.#isReady && row >= this.#placedEnd) return
     const isNew = this.#tubes.isNew(row)
     const tube = this.#place(row, out)
     if (isNew && tube.pause !== row) tube.totals.put++
@@ -493,7 +493,7 @@ export class JobQueue {
 
   /** Whether the store may renumber a row that is not busy, which requires that only its tube refers to it. */
   canMove (row: number): boolean {
-    if (!this.#isReady) return this.#begun === 0
+    if (!this.#isReady) return this.#placedEnd === 0
     return this.#tubes.isInOrder(row) && !this.#views.isReading
   }
 
@@ -550,7 +550,7 @@ export class JobQueue {
   received (message: JobEvent, out: Outbox): void {
     switch (message.kind) {
       case 'jobs-begin':
-        if (!this.#isReady && this.#begun > 0) this.#goOnBeginning(out)
+        if (!this.#isReady && this.#placedEnd > 0) this.#placeRows(out)
         break
       case 'job-bodies-read':
         this.#bodies.received(message)

@@ -53,7 +53,7 @@ export class PendingJobs extends Pending {
         break
       default:
         if (!isJobMessage(message)) return super.receive(event satisfies never, out, now)
-        this.#ask(message, out)
+        this.#handle(message, out)
     }
     return true
   }
@@ -122,7 +122,7 @@ export class PendingJobs extends Pending {
     this.#queue.setTime(now, this.dateMs(now))
   }
 
-  #ask (message: JobMessage, out: Outbox): void {
+  #handle (message: JobMessage, out: Outbox): void {
     // Reserving and releasing jobs could fill the disk completely, and then no job could be deleted.
     const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
     if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)

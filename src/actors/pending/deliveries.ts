@@ -84,7 +84,7 @@ export class Deliveries {
   readonly #space: DiskSpace
   readonly #share: TurnShare
   /** Whether a {@link PendingDeliver} timer is running. */
-  #waits = false
+  #hasTimer = false
   readonly #metrics: PendingMetrics
   readonly #due = new Heap<DueRow>()
   /** Whether the wheel has reported only some of the due rows. The others may have to be delivered first. */
@@ -163,13 +163,13 @@ export class Deliveries {
   }
 
   #wait (delayMs: number, out: Outbox): void {
-    if (!this.#waits) out.timer<PendingDeliver>(delayMs, { kind: 'pending-deliver' })
-    this.#waits = true
+    if (!this.#hasTimer) out.timer<PendingDeliver>(delayMs, { kind: 'pending-deliver' })
+    this.#hasTimer = true
   }
 
   /** Called when the timer that {@link advance} started has fired. */
   turned (): void {
-    this.#waits = false
+    this.#hasTimer = false
   }
 
   bodiesRead ({ delivery }: PendingBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {

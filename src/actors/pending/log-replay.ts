@@ -73,7 +73,7 @@ export class LogReplay {
   /** Whether the newest rows file is still being loaded. It may replace {@link store}. */
   #isLoading = true
   /** Whether a failed read is waiting for its retry. */
-  #waits = false
+  #awaitsRetry = false
   /** The bytes appended to the log since this object was created. */
   appendedBytes = 0
   /** The bytes appended or read since the last rows file. */
@@ -83,7 +83,7 @@ export class LogReplay {
   #fileRows = 0
   #writer: RowsWriter | undefined
   /** The lowest offset that the log was truncated to. A rows file that ends above it was read earlier, and is stale. */
-  #cutTo = Infinity
+  #truncatedTo = Infinity
   readonly #holdsJobs: boolean
 
   /**
@@ -124,7 +124,7 @@ export class LogReplay {
       this.#writer === undefined &&
       this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
     ) this.#write(this.#writer = new RowsWriter(this.store), out)
-    while (this.store.end < end && this.#plan === undefined && !this.#waits) {
+    while (this.store.end < end && this.#plan === undefined && !this.#awaitsRetry) {
       if (this.#fresh.applyTo(this.store, end)) continue
       const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
       if (plan === undefined) return
@@ -136,7 +136,7 @@ export class LogReplay {
   received (message: ReplayMessage, out: Outbox): void {
     switch (message.kind) {
       case 'pending-read-again':
-        this.#waits = false
+        this.#awaitsRetry = false
         break
       case 'pending-rows-read':
         this.#load(message, out)
@@ -145,7 +145,7 @@ export class LogReplay {
         this.#write(message.writer, out)
         break
       case 'pending-log-read':
-        if (message.plan === this.#plan) this.#taken(message, out)
+        if (message.plan === this.#plan) this.#onRead(message, out)
     }
     this.advance(out)
   }
@@ -158,7 +158,7 @@ export class LogReplay {
     const { store } = this
     const { firstOffset } = this.#replica.log
     this.#plan = undefined
-    this.#cutTo = Math.min(this.#cutTo, end)
+    this.#truncatedTo = Math.min(this.#truncatedTo, end)
     if (end >= store.end && firstOffset <= store.end) return false
     this.store = new PendingStore(Math.max(from, firstOffset), this.#holdsJobs)
     this.store.watcher = store.watcher
@@ -182,7 +182,7 @@ export class LogReplay {
 
   /** Writes a last rows file, so that the next start has little to replay. */
   async close (): Promise<void> {
-    if (this.#isLoading || this.#waits || this.#bytes < replayLimits.unsavedBytesMax) return
+    if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
     const writer = new RowsWriter(this.store)
     while (!writer.step());
     await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
@@ -192,7 +192,7 @@ export class LogReplay {
     try {
       const reader = from instanceof Uint8Array ? new RowsReader(from, this.#holdsJobs) : from
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
-      else this.#begin(end > this.#cutTo ? undefined : reader?.store)
+      else this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
     } catch {
       // An unreadable rows file is ignored, because replaying the log gives the same rows.
       this.#begin(undefined)
@@ -210,11 +210,11 @@ export class LogReplay {
     this.#fileRows = store.rows.count
   }
 
-  #taken ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
+  #onRead ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
     this.#plan = undefined
-    if (batches !== undefined && areSound(batches)) return this.#apply(batches, plan, position)
+    if (batches !== undefined && areIntact(batches)) return this.#apply(batches, plan, position)
     this.#replica.cannotRead(plan.offset, out)
-    this.#waits = true
+    this.#awaitsRetry = true
     out.timer<PendingReadAgain>(retryMs, { kind: 'pending-read-again' })
   }
 
@@ -251,7 +251,7 @@ export class LogReplay {
 }
 
 /** Whether batches read from a file have consecutive offsets, and the control batches among them are undamaged. */
-function areSound (batches: Uint8Array): boolean {
+function areIntact (batches: Uint8Array): boolean {
   let next = baseOffsetOf(batches, 0)
   for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
     if (

@@ -78,7 +78,7 @@ export class PendingMessages extends Pending {
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   /** Whether responses are paused until the next turn, because there were too many requests for this one. */
-  #pauses = false
+  #isPaused = false
   #delivered = 0
   #cancelled = 0
 
@@ -136,7 +136,7 @@ export class PendingMessages extends Pending {
       case 'pending-list':
       case 'half-list':
       case 'half-poll':
-        this.#ask(message, out)
+        this.#handle(message, out)
         return true
       case 'half-poll-end':
         this.#halves.endPoll(message, out)
@@ -153,13 +153,13 @@ export class PendingMessages extends Pending {
         if (this.isReady) this.#halves.bodiesRead(message, store!, this.dateMs(now), out)
         break
       case 'pending-retry':
-        if (this.isReady && message.term === this.term) this.#again(message.rows)
+        if (this.isReady && message.term === this.term) this.#retry(message.rows)
         break
       case 'pending-deliver':
         this.#deliveries.turned()
         break
       case 'pending-again':
-        this.#pauses = false
+        this.#isPaused = false
         if (this.isReady && !this.#alarms.isWatching) this.#alarms.begin(out)
         break
       case 'pending-space-read':
@@ -179,7 +179,7 @@ export class PendingMessages extends Pending {
     this.#queries.respond(this.store ?? noStore, () => this.#totals(), this.dateMs(now), out)
     this.#deliver(out, now)
     if (!this.#mayRespond) return
-    this.#pauses = true
+    this.#isPaused = true
     out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
   }
 
@@ -249,7 +249,7 @@ export class PendingMessages extends Pending {
     this.#halves.stop(out)
   }
 
-  #ask (request: PendingRequest | HalfPoll, out: Outbox): void {
+  #handle (request: PendingRequest | HalfPoll, out: Outbox): void {
     if (this.replica.role !== 'leader') out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     else if (request.kind === 'half-poll') this.#halves.poll(request, this.isReady ? this.store : undefined, out)
     else this.#queries.add(request, out)
@@ -296,14 +296,14 @@ export class PendingMessages extends Pending {
 
   get #mayRespond (): boolean {
     // During a leadership transfer, the replica may lose its role before this object is notified.
-    return !this.#pauses && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
+    return !this.#isPaused && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
       this.#queries.isDue(this.store ?? noStore)
   }
 
   /**
    * Registers rows for a retry. The wheel reports them at once, unless they were rescheduled or the clock was set back.
    */
-  #again (rows: readonly number[]): void {
+  #retry (rows: readonly number[]): void {
     for (const row of rows) if (this.store!.rows.state(row) !== 0) this.#alarms.set(row)
   }
 }

@@ -46,7 +46,7 @@ export abstract class Pending implements RowsWatcher {
   /** Whether the leader is established and has replayed the log up to `#ledFrom`, so that it may write to its rows. */
   protected isReady = false
   /** Whether a truncation has reset the store, which invalidates all state about its rows. */
-  #isCut = false
+  #isReset = false
   /** Whether more rows have to move before the table is small again. */
   #isCompacting = false
   /** The outbox that the store's callbacks use. */
@@ -152,7 +152,7 @@ export abstract class Pending implements RowsWatcher {
       this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out)
       this.replay.store.watcher = this
     }
-    if (this.#isCut) this.stop(out)
+    if (this.#isReset) this.stop(out)
     const { role, term, log } = this.replica
     if (role === 'leader' && term !== this.term) {
       this.term = term
@@ -195,7 +195,7 @@ export abstract class Pending implements RowsWatcher {
   truncated (end: Offset): void {
     const { state } = this.#options
     if (this.replay?.truncated(end, state.pendingFrom ?? end) !== true) return
-    this.#isCut = true
+    this.#isReset = true
     state.bodiesFrom = 0
   }
 
@@ -222,7 +222,7 @@ export abstract class Pending implements RowsWatcher {
 
   /** Discards all work in flight, because the leader was deposed or the store was reset. */
   protected stop (_out: Outbox): void {
-    this.isReady = this.#isCut = false
+    this.isReady = this.#isReset = false
     this.#keptFiles.stop()
     this.relocation.stop()
     this.busy.clear()

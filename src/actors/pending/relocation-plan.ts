@@ -18,7 +18,7 @@ const slackSegmentsMax = 4
 /** A small file counts as a fixed fraction of the slack, so that a few messages keep at most this many files. */
 const slackFilesMax = 8
 /** When disk space is short, a run is relocated if it has one dead byte for this many live bytes. */
-const livingPerDeadMax = 32
+const livePerDeadMax = 32
 
 export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>
 
@@ -29,13 +29,13 @@ export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundB
 export function planRelocation (log: PendingLog, rows: Rows, space: RelocationSpace, entryBytes: number): number[] {
   const baseSlack = Math.min(slackBytesMax, slackSegmentsMax * log.config.segmentBytesMax)
   const slack = space.isShort ? Math.min(baseSlack, space.floorBytes / 8) : baseSlack
-  const livingWeight = space.isShort ? 1 + 1 / livingPerDeadMax : 2
+  const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
   // The files that are about to be deleted may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
-  let [living, gain, bestGain, bestCount] = [0, 0, slack, 0]
+  let [liveBytes, gain, bestGain, bestCount] = [0, 0, slack, 0]
   let affordableCount = 0
   for (const [index, { base, size }] of segments.entries()) {
     const end = segments[index + 1]?.base ?? Infinity
@@ -45,11 +45,11 @@ export function planRelocation (log: PendingLog, rows: Rows, space: RelocationSp
     const usage = rows.usageOf(base)
     const bytes = usage === undefined ? 0 : usage.bytes + usage.rows * entryBytes
     ends.push(end)
-    living += bytes
-    gain += Math.max(size, slack / slackFilesMax) - livingWeight * bytes
+    liveBytes += bytes
+    gain += Math.max(size, slack / slackFilesMax) - liveWeight * bytes
     if (gain > bestGain) [bestGain, bestCount] = [gain, ends.length]
     // No file is deleted before the whole run is relocated. Until then, its messages are on the disk twice.
-    if (living <= space.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
+    if (liveBytes <= space.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
   }
   return ends.slice(0, Math.min(bestCount, affordableCount))
 }

@@ -15,7 +15,7 @@ export class TurnShare {
   inFlightBytes = 0
   readonly #turn: () => number
   readonly #workMax: number
-  #of = -1
+  #lastTurn = -1
   #left = 0
 
   /** @param turn  returns the number of the thread's current turn */
@@ -27,8 +27,8 @@ export class TurnShare {
   /** Whether this turn's budget is used up, so that further deliveries must wait for the next turn. */
   get isSpent (): boolean {
     const turn = this.#turn()
-    if (turn !== this.#of) this.#left = this.#workMax
-    this.#of = turn
+    if (turn !== this.#lastTurn) this.#left = this.#workMax
+    this.#lastTurn = turn
     return this.#left <= 0
   }
 
