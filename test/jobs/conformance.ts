@@ -1,6 +1,6 @@
 /**
- * What every storage of jobs must do, above all in the sequences of events that could break it. A storage's own test says how to open it and how
- * its time passes; each test here gets an empty one.
+ * The conformance tests that every job storage must pass. Each storage's own test says how to open it and how to
+ * advance its time. Each test here gets an empty storage.
  */
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
@@ -17,11 +17,14 @@ import { claim, newJob } from './kit.ts'
 import { anyCommand, Model } from './model.ts'
 
 export interface Subject {
-  /** One more connection to the same jobs, as another process has it. A storage that only one process can use returns the same one. */
+  /**
+   * One more connection to the same jobs, as another process has it. A storage that only one process can use returns
+   * the same one.
+   */
   readonly connect: () => Promise<JobStorage>
   /** Time goes on by so much for all connections. */
   readonly advance: (ms: number) => Promise<void>
-  /** Somebody puts the clock back by so much. Storages whose clock cannot go back do nothing. */
+  /** Sets the clock back. A storage whose clock cannot go back does nothing. */
   readonly putBack: (ms: number) => Promise<void>
   /** Jobs are still there after all connections were closed. */
   readonly isPersistent: boolean

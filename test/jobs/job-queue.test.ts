@@ -1,4 +1,4 @@
-/** The queue above its storages: what it takes, who waits, and how it stops. The storage is the one in memory. */
+/** The queue on top of the memory storage: argument validation, waiting workers, and stopping. */
 import { join } from 'node:path'
 import t from 'tap'
 import type { Job } from '../../src/jobs/job.ts'

@@ -1,4 +1,4 @@
-/** What tests of storages share. */
+/** Helpers that the storage tests share. */
 import type { JobStorage, NewJob, StoredJob } from '../../src/jobs/storage.ts'
 
 export const newJob = (topic: string, more: Partial<NewJob> = {}): NewJob => ({

@@ -1,6 +1,6 @@
 /**
- * What happens to the work in flight of a JobQueue and of a Task, in every storage and at every event. The table is in
- * docs/guides/job-library.md. The cells of one row run at the same time, on real servers and sockets.
+ * Tests the work in flight of a JobQueue and of a Task, for every storage and every event. The table is in
+ * docs/guides/job-library.md. The cells of one row run concurrently, on real servers and sockets.
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'

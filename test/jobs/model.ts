@@ -1,4 +1,4 @@
-/** A storage of jobs as plain as can be, beside which random calls run on the real ones. */
+/** A minimal reference storage, against which random calls on the real storages are compared. */
 import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
@@ -15,8 +15,8 @@ interface ModelJob {
 }
 
 /**
- * Delays and TTRs are whole steps, and time goes on by a little more than whole steps. So every deadline is clearly over or clearly not, although
- * a server's own clock goes on while a test runs.
+ * Delays and TTRs are whole steps, and time goes on by a little more than whole steps. So every deadline is clearly
+ * over or clearly not, although a server's own clock goes on while a test runs.
  */
 const stepMs = 10_000
 const ttrMs = 2 * stepMs

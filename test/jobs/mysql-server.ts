@@ -1,6 +1,6 @@
 /**
- * A real MariaDB with a folder of its own, which ends with the test. It listens on a socket file: while it is down, nobody else can take its place, as
- * may happen with a port.
+ * A real MariaDB in its own folder, which stops when the test ends. It listens on a Unix socket, because another
+ * process could take a port while the server is down.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -97,7 +97,10 @@ export class MySQLServer {
     this.#process!.kill('SIGCONT')
   }
 
-  /** No test can move the server's clock. Instead, all that is stored under a prefix gets older by so much, or younger, as if the clock was put back. */
+  /**
+   * No test can move the server's clock. Instead, all that is stored under a prefix gets older by so much, or younger,
+   * as if the clock was put back.
+   */
   async age (prefix: string, ms: number): Promise<void> {
     await this.database.run(
       `UPDATE ${prefix}_jobs SET sort_key = sort_key - ? WHERE state IN ('delayed', 'reserved')`,

@@ -34,7 +34,10 @@ export class RedisServer {
     this.#args = args
   }
 
-  /** With `isCluster` it is a cluster of one node, which refuses scripts that mix the keys of different slots. It tells clients the announced port; 0 is its own. */
+  /**
+   * With `isCluster` it is a cluster of one node, which refuses scripts that mix the keys of different slots. It tells
+   * clients the announced port; 0 is its own.
+   */
   static async start (t: Test, { isCluster = false, announcedPort = 0 } = {}): Promise<RedisServer> {
     const port = await freePort()
     const cluster = isCluster
@@ -96,8 +99,8 @@ export class RedisServer {
   }
 
   /**
-   * Redis has its own clock, which no test can move. Instead, all that is stored under a prefix gets older by so much, or younger, as if the clock
-   * was put back.
+   * Redis has its own clock, which no test can move. Instead, all that is stored under a prefix gets older by so much,
+   * or younger, as if the clock was put back.
    */
   async age (prefix: string, ms: number): Promise<void> {
     const response = await this.call(

@@ -1,4 +1,7 @@
-/** Processes that share a SQLite file are killed while they work. No acknowledged job is lost, and none is given to two workers. */
+/**
+ * Processes that share a SQLite file are killed while they work. No acknowledged job is lost, and none is given to two
+ * workers.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** A store that is given what was appended has the rows of one that reads the log, whatever becomes of the log meanwhile. */
+/** A store that applies cached appends has the same rows as one that reads the log, whatever happens to the log. */
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { PendingStatus } from '../../src/base/domain/pending-status.ts'

@@ -1,4 +1,4 @@
-/** The columns, tubes and own ids of jobs: they agree with plain maps, and take no heap for each job. */
+/** The columns, tubes and idempotency keys of jobs agree with plain maps, and use no heap memory per job. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'

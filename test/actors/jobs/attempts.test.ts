@@ -1,4 +1,4 @@
-/** What each end of a reservation costs a job: an attempt, a crash, or nothing. */
+/** The cost to a job of each way in which a reservation ends: an attempt, a crash, or nothing. */
 import t from 'tap'
 import { jobCrashesLevel } from '../../../src/base/versions.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'

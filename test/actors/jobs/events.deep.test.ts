@@ -1,4 +1,4 @@
-/** Sequences of events that jobs have to survive: leads that end, entries under way, disks that fail. */
+/** Sequences of events that jobs must survive: leader changes, entries in flight, and disk failures. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'

@@ -1,4 +1,4 @@
-/** Jobs with own ids: a tube has one of each, whatever happens at the same time. */
+/** Jobs with idempotency keys: a tube has one job per key, whatever happens concurrently. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { onReply, setUp } from './kit.ts'
@@ -96,7 +96,7 @@ t.test('a leader that was deposed, and does not know it, does not say that there
   cluster.links.apart.add(old.member)
   await cluster.until(() => cluster.followers.some(({ replica }) => replica.established), 'another one leads')
   jobs.leader = cluster.followers.find(({ replica }) => replica.established)!
-  // It answers once it has read its log.
+  // The leader responds once it has replayed its log.
   while ((await jobs.call({ kind: 'list-tubes', tube: '', limit: 1 })).errorCode !== 0) await cluster.run(10)
   t.equal(await jobs.finish(1, 0, 'deleted'), true)
   const requested = cluster.ask(old, jobs.putRequest('b', own))

@@ -1,4 +1,4 @@
-/** The life of jobs, as their leader runs it. */
+/** The lifecycle of jobs on their leader. */
 import t from 'tap'
 import { setUp, textsOf } from './kit.ts'
 

@@ -1,4 +1,4 @@
-/** What the leader keeps besides the jobs has bounds, and follows what is alive. */
+/** The leader's state besides the jobs is bounded, and shrinks when jobs end. */
 import t from 'tap'
 import { JobHistories } from '../../../src/actors/jobs/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'

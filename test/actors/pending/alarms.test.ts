@@ -1,4 +1,4 @@
-/** What the timing wheel is told of: whatever happens to rows and to the clock, each rings once it is due. */
+/** Registering rows with the timing wheel: each row fires once it is due, whatever happens to rows and the clock. */
 import t from 'tap'
 import { Alarms } from '../../../src/actors/pending/alarms.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
@@ -10,7 +10,7 @@ import fc from '../../properties.ts'
 const hourMs = 3_600_000
 const place = { segment: 0, position: 0, bytes: 10 }
 
-/** The alarms of one partition and the thread's wheel; who is told of a row ends it, as a delivery does, if it is due. */
+/** One partition's alarms and the thread's wheel. A reported row is ended if it is due, as a delivery would do. */
 class Leader {
   nowMs = 100 * hourMs
   readonly rows = new Rows()
@@ -60,7 +60,7 @@ class Leader {
     this.alarms.outdated()
   }
 
-  /** Until nobody has anything to say. */
+  /** Runs until no message is left. */
   settle (): void {
     for (let isQuiet = false; !isQuiet;) {
       this.alarms.flush(this.#out)

@@ -1,4 +1,4 @@
-/** Delayed messages while the lead changes: what a leader knows when it begins, and what it still says when it ends. */
+/** Delayed messages across leader changes: the knowledge of a new leader, and the responses of a deposed one. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
@@ -29,7 +29,7 @@ t.test('who waits while the lead is handed over is told when that is over', asyn
   const [offset] = await put(cluster, leader, later('x', 60_000))
   await cluster.even()
   const [one, other] = cluster.followers
-  // Nobody confirms that it leads: the question waits.
+  // No follower confirms the leader, so the request waits.
   cluster.links.lose = ({ kind }) => kind === 'heartbeat-response'
   cluster.links.delayMs = ({ kind }) => kind === 'append-entries' ? 50 : 0.5
   const request = cluster.ask(leader, ask('cancel', offset!))

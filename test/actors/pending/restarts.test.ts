@@ -1,4 +1,4 @@
-/** Delayed messages when a broker starts: what it finds in its files, and what it does without it. */
+/** Delayed messages across a broker restart, with intact, missing and damaged files. */
 import t from 'tap'
 import { writeChecked } from '../../../src/disk/checked-file.ts'
 import { directory } from '../../replica/kit.ts'
@@ -49,7 +49,7 @@ t.test('who cannot read all that its log says of pending messages lets another l
   await leader.stop()
   const path = `${directory}/00000000000000000000.log`
   const bytes = new Uint8Array(leader.disk.peek(path))
-  // Of the time at which it is due, in the batch's only entry.
+  // The position of the due time in the batch's only entry.
   bytes[bytes.length - 28]! ^= 1
   leader.disk.poke(path, bytes)
   for (const { member } of cluster.followers) cluster.links.apart.add(member)

@@ -1,4 +1,4 @@
-/** What readers keep of a partition that holds many pending messages, and what those keep of its files. */
+/** Retention in a partition with many pending messages: the records that stay readable, and the files that are kept. */
 import t from 'tap'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 

@@ -1,4 +1,4 @@
-/** Large messages and large questions: what is written has to reach the other replicas in one piece, and no turn may take long. */
+/** Large messages and large requests: each batch must fit into one replication request, and no turn may take long. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'

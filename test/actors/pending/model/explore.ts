@@ -1,6 +1,10 @@
 /**
- * Explores the scenarios of the model with more of everything than `npm run test:deep` does: `npm run pending:model -- [--more 1] [--states 300000] [--scenario 'a crash']`.
- * One line for each; ends with 1 when something was found. About 1 KiB of memory for a state.
+ * Explores the model's scenarios with larger budgets than `npm run test:deep`:
+ *
+ * ```
+ * npm run pending:model -- [--more 1] [--states 300000] [--scenario 'a crash']
+ * ```
+ * It prints one line per scenario, and exits with 1 if it finds a violation. A state takes about 1 KiB of memory.
  */
 import { parseArgs } from 'node:util'
 import { loadPending } from './machine.ts'

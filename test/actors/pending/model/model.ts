@@ -1,9 +1,11 @@
 /**
- * Looks at every way that the pending messages of a partition can go: who leads and who still believes it, what is committed when, which
- * reads and timers come late or twice, what clients want meanwhile. Breadth first, so that what it finds is as short as it can be.
+ * A model checker for the pending messages of a partition. It explores all interleavings of leader changes, stale
+ * leaders, commits, late or repeated reads and timers, and client requests. The search is breadth first, so a
+ * counterexample is as short as possible.
  *
- * A site cannot be copied, so it is made again from the start by the commands that led to it. Its state is written down as text and gets a
- * number: a state of the group is a few numbers, and what a command does to a site is computed once, however many states it is part of.
+ * A site (one replica) cannot be copied, so it is rebuilt by replaying the commands that led to it. Its state is
+ * serialized and numbered. A state of the group is thus a few numbers, and a command's effect on a site is computed
+ * only once, however many group states contain that site.
  */
 import type { Term } from '../../../../src/base/domain/ids.ts'
 import { transactionFlag } from '../../../../src/pending/entries.ts'
@@ -479,7 +481,10 @@ class Explorer {
     return wrong
   }
 
-  /** Once all is well, everything that was put comes, and nobody waits for anything. @returns what does not, and the way there */
+  /**
+   * Once all is well, everything that was put comes, and nobody waits for anything. @returns what does not, and the way
+   * there
+   */
   #rest (from: State): Violation | undefined {
     const keys: string[] = []
     const trace: string[] = []

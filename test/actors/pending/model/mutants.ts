@@ -1,10 +1,13 @@
-/** Bugs that are planted to see that the checks find them: each is a small change of the text, and where to look for it. */
+/**
+ * Mutants that the model checker must detect. Each is a small change to the source text, with the scenario that exposes
+ * it.
+ */
 import type { Change } from '../../../variants.ts'
 import type { Budget } from './model.ts'
 
 export interface Mutant {
   readonly changes: readonly Change[]
-  /** Of scenarios.ts. */
+  /** The name of a scenario in scenarios.ts. */
   readonly scenario: string
   /** Less than the scenario allows. */
   readonly budget?: Budget

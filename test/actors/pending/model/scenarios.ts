@@ -1,4 +1,4 @@
-/** Where the model begins, and what may happen from there: each is small enough to be seen wholly. */
+/** The model's initial states and allowed events. Each scenario is small enough to be explored exhaustively. */
 import type { Scenario } from './model.ts'
 
 const led = ['1 leads term 1', '1 commits 1']

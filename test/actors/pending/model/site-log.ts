@@ -1,4 +1,4 @@
-/** A log as a partition's replica has it, in memory: files of whole batches, and the newest file of rows. */
+/** An in-memory log of a replica: files of whole batches, and the newest rows file. */
 import type { Offset, Term } from '../../../../src/base/domain/ids.ts'
 import type { ReadPlan } from '../../../../src/log/read-plan.ts'
 import type { PendingLog } from '../../../../src/actors/pending/ports.ts'

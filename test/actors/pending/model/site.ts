@@ -1,7 +1,7 @@
 /**
- * One replica of a partition, as far as its pending messages are concerned: the real {@link PendingMessages} over a log in memory. The model says
- * what Raft would: who leads, what is committed, what the leader's log has. What the site waits for, reads, timers and the timing wheel, is a
- * message that the model lets arrive when it likes.
+ * One replica of a partition, reduced to its pending messages: the real {@link PendingMessages} over an in-memory log.
+ * The model takes Raft's place, and decides the leader, the commits and the leader's log. Reads, timers and the timing
+ * wheel produce messages that the model may deliver at any time.
  */
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import type { ActorId, Offset, Term } from '../../../../src/base/domain/ids.ts'
@@ -75,9 +75,14 @@ export class Site implements PendingReplica {
   #correlation = 0
   /** What clients were told, since the model took it last. */
   told: string[] = []
-  /** From here on the store must have the rows that the log makes: before, it repeats what its file of rows had seen. */
+  /**
+   * From here on the store must have the rows that the log makes: before, it repeats what its file of rows had seen.
+   */
   soundFrom = 0
-  /** The same for a store that begins with the log's first file: messages that ended before this may have been put before that. */
+  /**
+   * The same for a store that begins with the log's first file: messages that ended before this may have been put
+   * before that.
+   */
   startSoundFrom = 0
   #turnEnds = false
   #turn = 0

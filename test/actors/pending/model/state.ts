@@ -1,6 +1,6 @@
 /**
- * Writes down everything that a site's future depends on. It walks over the product's own fields, so a field that is added there is part of
- * the state by itself; `test/variants.ts` makes them visible.
+ * Serializes everything that a site's future behaviour depends on. It traverses the real classes' fields, so a new
+ * field automatically becomes part of the state. `test/variants.ts` makes private fields visible.
  */
 import type { EntryWriter } from '../../../../src/pending/entries.ts'
 import type { Outcomes } from '../../../../src/pending/outcomes.ts'

@@ -1,6 +1,6 @@
 /**
- * What a log means to its clients, worked out in the plainest way: which messages were put, when they are due, and what became of them. A
- * log in which something cannot be says so.
+ * The reference model of a log: which messages were put, when they are due, and how they ended. It also reports a log
+ * whose entries are inconsistent.
  */
 import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
 import { messageBatch } from '../../../../src/pending/body.ts'
@@ -134,7 +134,9 @@ export function after (truth: Truth, batch: Uint8Array): Truth | string {
   return { end: nextOffsetOf(batch, 0), messages, values, joined: waits ? batch : undefined }
 }
 
-/** Takes in the entries of a batch. The leader looks before it writes: so each of them is about a message that waits. */
+/**
+ * Takes in the entries of a batch. The leader looks before it writes: so each of them is about a message that waits.
+ */
 function take (
   batch: Uint8Array,
   baseOffset: number,
