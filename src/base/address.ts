@@ -1,4 +1,4 @@
-/** `HOST:PORT` as users write it, IPv6 addresses in brackets, and the addresses that brokers know each other by. */
+/** Parses and formats `HOST:PORT` (IPv6 addresses in brackets), and defines the addresses of peer brokers. */
 import type { MemberId, NodeId } from './domain/ids.ts'
 
 export interface HostPort {
@@ -6,26 +6,32 @@ export interface HostPort {
   readonly port: number
 }
 
-/** A member of the cluster, and its `raft_addr` as others reach it. */
+/** A member of the cluster, with the `raft_addr` at which other brokers reach it. */
 export interface PeerAddress extends HostPort {
   readonly member: MemberId
   readonly nodeId: NodeId
 }
 
-/** One of the first voters of the metadata group. */
+/** One of the initial voters of the metadata group. */
 export interface Founder extends PeerAddress {
   readonly nodeName: string
-  /** Its data folder: a broker whose folder is another one is not this founder, whatever its name and address. */
+  /**
+   * The id of the founder's data folder. A broker with another folder is not this founder, even if it has the same name
+   * and address.
+   */
   readonly directoryId: string
 }
 
-/** What another broker may call its host. A null byte would make node:net throw where others are only not reached. */
+/**
+ * The host names that are accepted from another broker. A null byte would make node:net throw, whereas other bad names
+ * only fail to connect.
+ */
 export const hostPattern = /^[^\s\0]{0,255}$/
 
-/** A host without a colon, or an IPv6 address in brackets. */
+/** Matches `HOST:PORT`, where the host has no colon or is an IPv6 address in brackets. */
 const pattern = /^(?:\[([\da-f:.]+(?:%[\w.-]+)?)\]|([^\s:[\]/@]{1,255})):(\d{1,5})$/i
 
-/** Returns the parts of `HOST:PORT`; undefined if it is none, or the port is not from 1 to 65535. */
+/** Parses `HOST:PORT`. Returns undefined if the text is malformed or the port is not from 1 to 65535. */
 export function parseAddress (text: string): HostPort | undefined {
   const [, inBrackets, plain, digits] = pattern.exec(text.trim()) ?? []
   const port = Number(digits)
@@ -37,12 +43,12 @@ export function formatAddress ({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** Whether it is a host name, an IPv4 address, or an IPv6 address without brackets. */
+/** Whether the text is a host name, an IPv4 address, or an IPv6 address without brackets. */
 export function isHost (text: string): boolean {
   return /^[^\s\0:/@[\],]{1,255}$/.test(text) || /^(?=.*:.*:)[\da-f:.]+(%[\w.-]+)?$/i.test(text)
 }
 
-/** Whether it stands for all addresses of the machine, so that nobody else can reach it by that name. */
+/** Whether the host stands for all interfaces of the machine. Other machines cannot connect to such an address. */
 export function isWildcard (host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }

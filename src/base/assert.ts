@@ -1,4 +1,4 @@
-/** A broken invariant: a defect of ours, never the fault of input. The actor that meets it crashes and is restarted. */
+/** A broken invariant: always a bug in RingMQ, never bad input. The actor that throws it crashes and is restarted. */
 export class AssertionError extends Error {
   override name = 'AssertionError'
 }

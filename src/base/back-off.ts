@@ -4,7 +4,7 @@ import type { RandomSource } from './prng.ts'
 export interface BackOff {
   /** The delay after the first failure. */
   readonly firstMs: number
-  /** No delay is longer. */
+  /** The upper bound of the delay. */
   readonly msMax: number
   /** Each failure multiplies the delay by this; 2 by default. */
   readonly factor?: number

@@ -1,12 +1,18 @@
-/** Tells the time. This is the one home of wall-clock and monotonic time: everything else is handed a Clock, so that tests can hand out virtual time. */
+/**
+ * The only source of wall-clock and monotonic time. All other code is given a Clock, so that tests can inject virtual
+ * time.
+ */
 export interface Clock {
-  /** Milliseconds since 1970, for timestamps that users see. May jump. */
+  /** Returns milliseconds since 1970, for timestamps that users see. The value may jump. */
   wallMs(): number
-  /** Milliseconds since some fixed moment, with fractions, for deadlines and durations. Never goes back, and is the same on all threads of a process. */
+  /**
+   * Returns fractional milliseconds since a fixed moment, for deadlines and durations. The value never decreases, and
+   * all threads of a process agree on it.
+   */
   monotonicMs(): number
 }
 
-/** Each thread counts from its own start. */
+/** `performance.now()` counts from the start of each thread. This offset gives all threads the same origin. */
 const startedMs = Number(process.hrtime.bigint()) / 1e6 - performance.now()
 
 export const systemClock: Clock = {
@@ -14,7 +20,7 @@ export const systemClock: Clock = {
   monotonicMs: () => startedMs + performance.now()
 }
 
-/** A date that stands still until it is moved, beside real durations. */
+/** A clock whose wall time changes only through `advance`. Its monotonic time is the real one. */
 export class ManualClock implements Clock {
   #wallMs = systemClock.wallMs()
 

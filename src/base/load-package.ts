@@ -3,7 +3,7 @@
  * fail at an optional package that is not installed. A bundled program finds the package beside its bundle.
  */
 
-/** @throws Error  the package cannot be loaded; the message names it and says why */
+/** @throws Error  the package cannot be loaded; the message names the package and the reason */
 export function loadPackage<Package> (name: string): Package {
   // webpack rewrites calls of an imported `createRequire`.
   const { createRequire } = process.getBuiltinModule('node:module')

@@ -1,7 +1,10 @@
-/** Refuses a Node.js that is too old. It imports nothing, so that it also runs where the other modules cannot even be loaded. */
+/**
+ * Checks that Node.js is new enough. This module imports nothing, so it also runs on versions that cannot load the
+ * other modules.
+ */
 const [major, minor] = process.versions.node.split('.').map(Number) as [number, number]
 
-/** What to tell the user, or undefined if this Node.js will do. */
+/** The error message for the user, or undefined if this version of Node.js is supported. */
 export const nodeProblem: string | undefined = major > 24 || (major === 24 && minor >= 6)
   ? undefined
   : `RingMQ needs Node 24.6 or newer; \`npm install node\` brings one (this is ${process.version})`

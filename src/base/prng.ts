@@ -1,19 +1,19 @@
-/** The one home of chance. `cryptoRandom` for the daemon, `seededRandom` for tests and simulations. */
+/** The source of all randomness: `cryptoRandom` in production, `seededRandom` in tests and simulations. */
 
 export interface RandomSource {
-  /** A uniform number in [0, 1). */
+  /** Returns a uniform number in [0, 1). */
   next(): number
-  /** A uniform uint32. */
+  /** Returns a uniform uint32. */
   uint32(): number
 }
 
-/** By the global `crypto`, which costs a thread nothing before it is used. */
+/** Uses the global `crypto`, which is loaded lazily and so costs a thread nothing until its first use. */
 export const cryptoRandom: RandomSource = {
   next: () => Math.random(),
   uint32: () => crypto.getRandomValues(new Uint32Array(1))[0]!
 }
 
-/** A small fast generator (sfc32) that gives the same numbers for the same seed on every machine. */
+/** Returns a small, fast generator (sfc32) that gives the same numbers for the same seed on every machine. */
 export function seededRandom (seed: number): RandomSource {
   let a = 0x9e3779b9 | 0
   let b = 0x243f6a88 | 0
@@ -31,12 +31,12 @@ export function seededRandom (seed: number): RandomSource {
   return { uint32, next: () => uint32() / 4294967296 }
 }
 
-/** A uniform whole number below 2^53. */
+/** Returns a uniform integer below 2^53. */
 export function uint53 (random: RandomSource): number {
   return random.uint32() * 2 ** 21 + (random.uint32() >>> 11)
 }
 
-/** A random version-4 UUID as 32 lower-case hex digits. */
+/** Returns a random version-4 UUID as 32 lower-case hex digits. */
 export function uuidHex (random: RandomSource): string {
   const words = [random.uint32(), random.uint32(), random.uint32(), random.uint32()]
   words[1] = ((words[1]! & 0xffff0fff) | 0x4000) >>> 0

@@ -1,31 +1,40 @@
 /**
- * What this program writes and speaks, in one place: who changes a format raises its number here and says in docs/internals/storage.md or
- * docs/internals/controller.md how the older one is still read.
+ * The versions of the formats and protocols that this program uses. A change to a format raises its number here, and
+ * docs/internals/storage.md or docs/internals/controller.md must say how the older format is still read.
  *
- * A *feature level* stands for everything that all brokers of a cluster must understand before any of them may use it: new kinds of
- * metadata records, new messages between brokers. The controller raises the level of the cluster when every broker can do more, and
- * never lowers it, so that programs of two versions can run side by side while brokers are upgraded one after the other.
+ * A *feature level* covers everything that all brokers of a cluster must understand before any of them may use it, such
+ * as new kinds of metadata records and new messages between brokers. The controller raises the cluster's level once
+ * every broker supports a higher one, and never lowers it. Two versions can therefore run side by side during a rolling
+ * upgrade.
  */
 
-/** What brokers speak with each other, behind the hello that opens a connection, both inclusive: two speak the highest that both can. */
+/**
+ * The supported versions of the peer protocol, both inclusive. After the hello that opens a connection, two brokers use
+ * the highest version that both support.
+ */
 export const protocolRange = { min: 1, max: 1 } as const
 
-/** What Kafka's clients call the level: the name of a feature in ApiVersions and UpdateFeatures. */
+/** The feature name under which ApiVersions and UpdateFeatures expose the level to Kafka's clients. */
 export const levelFeature = 'ringmq.version'
 
-/** The levels that this program can work with, both inclusive. */
+/** The feature levels that this program supports, both inclusive. */
 export const featureRange = { min: 1, max: 8 } as const
 
-/** From which on topics can have `ringmq.dedup`: earlier versions cannot read what their replicas write. */
+/**
+ * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
+ * write.
+ */
 export const dedupLevel = 7
 
-/** From this level on jobs can be postponed, and count their crashes: earlier versions cannot replay the count. */
+/**
+ * From this level on, jobs can be postponed and their crashes are counted. Earlier versions cannot replay the count.
+ */
 export const jobCrashesLevel = 8
 
-/** Of a cluster whose metadata log does not say otherwise. */
+/** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
-/** What each level brought. */
+/** The features that each level introduced. */
 export const featureLevels: Readonly<Record<number, string>> = {
   1: 'replicated partitions, a metadata log with brokers, assignments and reassignments',
   2: 'consumer groups in the partitions of an internal topic',

@@ -1,25 +1,26 @@
 /**
- * Lets the original's spellings through: flags with one dash (`-topic x`, `-topic=x`), `-cmd NAME` instead of a subcommand,
- * no subcommand at all with broker flags, and a client configuration that names the command.
+ * Rewrites the legacy forms of the command line into the current one: flags with one dash (`-topic x`, `-topic=x`),
+ * `-cmd NAME` instead of a subcommand, broker flags without a subcommand, and a client configuration that names the
+ * command.
  */
 export interface KnownFlags {
-  /** Long names without dashes. */
+  /** The long names, without dashes, of the flags that take a value. */
   readonly withValue: ReadonlySet<string>
   readonly switches: ReadonlySet<string>
-  /** Switches that never have a value: `--id=3` means `--id 3`. */
+  /** The switches that never take a value. For these, `--id=3` means the switch `--id` and the argument `3`. */
   readonly bare?: ReadonlySet<string>
-  /** Flags that only a broker has: they stand for the `broker` command. */
+  /** The flags that only a broker has. Any of them implies the `broker` command. */
   readonly brokerOnly: ReadonlySet<string>
-  /** Commands that consist of others, which follow as the next word. */
+  /** The subcommands of each command group. */
   readonly groups?: ReadonlyMap<string, ReadonlySet<string>>
 }
 
 export type FileKind = { readonly kind: 'client', readonly command: string } | { readonly kind: 'broker' }
 
 /**
- * Returns the arguments as `COMMAND --flag value …`; unchanged where no command can be made out.
+ * Returns the arguments as `COMMAND --flag value …`. No command is added if none can be determined.
  *
- * @param fileKind  says whether a --config file is a broker's or a client's, and which command that names
+ * @param fileKind  returns whether a --config file is for a broker or a client, and which command a client's file names
  */
 export function normalizeArguments (
   args: readonly string[],

@@ -1,12 +1,15 @@
-/** Commands within a group, such as `delay send`: all have the flags of a connection, --json and examples, and run in a session. */
+/**
+ * Defines client commands within a group, such as `delay send`. Each has the connection flags, --json and examples, and
+ * runs in a session.
+ */
 import type { Command } from 'commander'
 import { addConnectionFlags, type ClientFlags, type Session, withSession } from './client-session.ts'
 import { examples } from './help.ts'
 
-/** @param words  the arguments that are no flags */
+/** @param words  the positional arguments */
 export type ClientRun<Flags> = (session: Session, flags: Flags, words: readonly string[]) => Promise<void>
 
-/** @param lines  examples, without the names of program and group */
+/** @param lines  the examples, without the names of the program and the group */
 export function addClientCommand<Flags extends ClientFlags> (
   group: Command,
   name: string,
@@ -18,7 +21,7 @@ export function addClientCommand<Flags extends ClientFlags> (
     .option('--json', 'JSON instead of text')
     .addHelpText('after', examples(...lines.map(line => `${group.name()} ${line}`)))
     .action(async (...given: unknown[]) => {
-      // The library gives the arguments, then the flags, then the command itself.
+      // Commander passes the arguments, then the flags, then the command itself.
       const flags = given.at(-2) as Flags
       const words = given.slice(0, -2).flat().filter(word => word !== undefined) as string[]
       await withSession(

@@ -1,4 +1,4 @@
-/** What all client commands share: their flags, the configuration file, the log, the connection, and how failures end. */
+/** The parts that all client commands share: flags, configuration file, log, connection and error handling. */
 import { existsSync, readFileSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { formatAddress } from '../base/address.ts'
@@ -10,14 +10,14 @@ import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
 
-/** Read when no --config is given, if it is there. */
+/** This file is read if it exists and no --config is given. */
 const defaultConfigFile = 'configs/client.json'
 
 export interface ClientFlags {
   readonly broker?: string[]
-  /** Files, of which the last one counts. */
+  /** The configuration files that were named. Only the last one is used. */
   readonly config?: readonly string[]
-  /** Of the topic, as `name=value`: what {@link withTopicSettings} found. */
+  /** The topic settings, as `name=value`, that {@link withTopicSettings} extracted from --config. */
   readonly settings?: readonly string[]
   readonly log?: string
   readonly timeout?: string
@@ -38,7 +38,10 @@ export interface ClientFlags {
   readonly internal?: boolean
 }
 
-/** Flags that the original takes with every command: each command shows those it uses and takes the others in silence. */
+/**
+ * The flags that the legacy command line accepts with every command. Each command lists those that it uses in its help,
+ * and silently accepts the others.
+ */
 const sharedFlags: ReadonlyArray<[name: string, flags: string, meaning: string]> = [
   ['topic', '--topic <name>', 'topic'],
   ['partition', '--partition <index>', 'partition; without it any (produce) or all (consume)'],
@@ -51,7 +54,7 @@ const sharedFlags: ReadonlyArray<[name: string, flags: string, meaning: string]>
 
 export const collect = (value: string, before: string[] | undefined): string[] => [...before ?? [], value]
 
-/** Flags of every command that talks to brokers. */
+/** Adds the flags of every command that connects to brokers. */
 export function addConnectionFlags (command: Command): Command {
   return command
     .option(
@@ -87,7 +90,7 @@ export function readConfigFile (path: string): ConfigFile {
 export interface Session {
   readonly config: ClientConfig
   readonly cluster: Cluster
-  /** Undefined: nobody wants its lines. */
+  /** The client's logger, or undefined if no log file is configured. */
   readonly logger: Logger | undefined
 }
 
@@ -114,14 +117,20 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
   )
 }
 
-/** Where a topic is made or changed, `--config` means a file, and also a setting as `name=value`, as in Kafka's own tools. A file of such a name stays a file. */
+/**
+ * Separates topic settings from file names in `--config`. Commands that create or alter a topic accept `name=value`
+ * there, as Kafka's tools do. If a file with such a name exists, the value is taken as a file.
+ */
 export function withTopicSettings (flags: ClientFlags): ClientFlags {
   const isSetting = (word: string): boolean => /^[^/=]+=/.test(word) && !existsSync(word)
   const { config = [] } = flags
   return { ...flags, config: config.filter(word => !isSetting(word)), settings: config.filter(isSetting) }
 }
 
-/** Runs a client command. @throws CliError with the one line that says what failed */
+/**
+ * Runs a client command.
+ * @throws CliError  with a one-line description of the failure
+ */
 export async function withSession (
   name: string,
   flags: ClientFlags,
@@ -132,7 +141,8 @@ export async function withSession (
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   const brokers = config.brokerAddrs.map(parseBroker)
-  const { Cluster } = await import('../client/cluster/cluster.ts') // late: a broker that starts has no use for a client
+  // Imported lazily, because `ringmq broker` does not need the client.
+  const { Cluster } = await import('../client/cluster/cluster.ts')
   const cluster = new Cluster({ brokers, timeoutMs: config.timeoutMs })
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')

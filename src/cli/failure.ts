@@ -1,4 +1,4 @@
-/** Turns whatever went wrong into one line for people: what failed, where, what to try. */
+/** Turns any error into an exit code and one line that says what failed, where, and what to try. */
 import { ConfigError } from '../base/config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { BrokerError } from '../client/errors/broker-error.ts'
@@ -6,28 +6,34 @@ import { ConnectionError, silentPortAdvice } from '../client/errors/connection-e
 import { RingMQError } from '../client/errors/error.ts'
 import { commandLine } from './command-line.ts'
 
-/** One for each kind of failure. Scripts know them: a code keeps its meaning. 130 and 143 stand for SIGINT and SIGTERM. */
+/**
+ * The exit code for each kind of failure. Scripts depend on the codes, so their meanings never change. 130 and 143
+ * stand for SIGINT and SIGTERM.
+ */
 export const exitCode = {
   ok: 0,
-  /** What has no code of its own. */
+  /** A failure that has no more specific code. */
   failed: 1,
-  /** A command, a flag or a setting that is wrong or missing. */
+  /** A command, flag or setting is invalid or missing. */
   usage: 2,
-  /** Of `broker`: its data folder was removed. Tells service managers not to restart it, which would begin with an empty folder. */
+  /**
+   * The data folder of a running broker was removed. Service managers should not restart the broker, because it would
+   * start with an empty folder.
+   */
   folderLost: 3,
-  /** A topic, partition, offset, group, broker or job that is not there. */
+  /** A topic, partition, offset, group, broker or job does not exist. */
   notFound: 4,
   /** No broker can be reached. */
   unreachable: 5,
-  /** No answer, or not what the command waited for, within its time. The command may succeed later. */
+  /** A response, or the event that the command waited for, did not arrive in time. The command may succeed later. */
   timedOut: 6,
-  /** The brokers do not do it: for what is there, or what the request says. */
+  /** The brokers rejected the request, because of its content or the current state. */
   rejected: 7,
   /** Stored data is damaged. */
   damaged: 8
 } as const
 
-/** A failure whose text says all that people need. */
+/** A failure whose message is complete and can be shown to the user as it is. */
 export class CliError extends Error {
   override name = 'CliError'
   readonly code: number
@@ -43,7 +49,7 @@ export interface FailurePlace {
   readonly timeoutMs: number
 }
 
-/** @param place  where the command was working; undefined before it knew */
+/** @param place  the brokers and topic of the command, or undefined if it failed before they were known */
 export function describeFailure (
   error: unknown,
   place?: FailurePlace
@@ -54,7 +60,7 @@ export function describeFailure (
   return { text: printable(describeError(error, place)), code: codeOf(error) }
 }
 
-/** Kafka's names for what is not there. Some of them count as errors that may pass. */
+/** Kafka's errors for things that do not exist. Some of them are retriable, so they are checked before `canRetry`. */
 const absent = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'UNKNOWN_TOPIC_ID',
@@ -73,7 +79,7 @@ function codeOf (error: unknown): number {
   if (error instanceof ConnectionError) return code === 'TIMEOUT' ? exitCode.timedOut : exitCode.unreachable
   if (absent.has(code)) return exitCode.notFound
   if (code === 'CORRUPT_MESSAGE') return exitCode.damaged
-  // What may pass was tried again until the time was over.
+  // A retriable error gets here only after its retries have timed out.
   return canRetry ? exitCode.timedOut : exitCode.rejected
 }
 
@@ -98,7 +104,7 @@ const connectionAdvice: Readonly<Record<string, string>> = {
 }
 
 function describeConnection ({ address, code, node }: ConnectionError, { brokers, timeoutMs }: FailurePlace): string {
-  // The broker that was asked first has answered, and its answer names an address that does not.
+  // The bootstrap broker responded, but an advertised address in its metadata is unreachable.
   if (node !== undefined) {
     const what = code === 'TIMEOUT' ? `no answer within ${timeoutMs} ms` : code
     return `cannot reach ${address} (${what}), the address at which broker ${node} tells clients to find it; ` +

@@ -1,4 +1,4 @@
-/** The end of a command's help: examples, which can be copied as they stand. A test runs each of them. */
+/** Formats the examples at the end of a command's help. They can be copied verbatim, and a test runs each of them. */
 import { programName } from './command-line.ts'
 
 /** @param lines  command lines without the program's name */

@@ -1,5 +1,8 @@
 #!/usr/bin/env -S node --v8-pool-size=1 --no-concurrent-sparkplug
-/** The program's first file. What it does must come before any other module or file is touched, so all else is imported late. */
+/**
+ * The program's entry point. Its setup must run before any other module is loaded or any file is used, so the rest is
+ * imported dynamically.
+ */
 import module from 'node:module'
 import { availableParallelism } from 'node:os'
 import { nodeProblem } from '../base/node-version.ts'
@@ -11,7 +14,8 @@ if (nodeProblem !== undefined) {
 
 module.enableCompileCache()
 
-// libuv reads this when its pool is first used. The pool serves the files of all threads: its default of 4 is too few for group commits of many logs.
+// libuv reads this variable when its thread pool is first used. The pool does the file I/O of all threads, and its
+// default size of 4 is too small for the group commits of many logs.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.min(Math.max(16, 4 * availableParallelism()), 64))
 
 const { runProgram } = await import('./program.ts')

@@ -1,4 +1,4 @@
-/** The command line: its commands, their help, and how each run ends. */
+/** Assembles the command line from its commands, runs it, and determines the exit code. */
 import { Command, CommanderError } from 'commander'
 import { isClientFile } from '../base/config/config-file.ts'
 import { settingFlag, settingNames } from '../base/config/config.ts'
@@ -25,7 +25,7 @@ import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { version } from '../base/package-version.ts'
 import { programName } from './command-line.ts'
 
-/** The whole command line, without having run anything. */
+/** Builds the command tree without running anything. */
 export function buildProgram (): Command {
   const program = new Command('ringmq')
     .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
@@ -102,7 +102,10 @@ function fileKind (path: string): FileKind {
     : { kind: 'broker' }
 }
 
-/** Runs the command that `args` (without program and script) say. Returns the exit code; prints failures as one line on stderr. */
+/**
+ * Runs the command in `args`, which exclude the program and script names. Returns the exit code, and prints a failure
+ * as one line on stderr.
+ */
 export async function runProgram (args: readonly string[]): Promise<number> {
   watchStdout()
   const code = await runCommand(args)

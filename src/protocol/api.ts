@@ -1,4 +1,4 @@
-/** One API: its key, its versions and the layout of its messages, and per version the functions that read and write them. */
+/** Defines an API: its key, its versions, the layout of its messages, and a codec for each version. */
 import { assert } from '../base/assert.ts'
 import { compileReader, compileWriter, type Read, type Write } from './compile.ts'
 import type { Fields, ReadOf, WriteOf } from './schema.ts'
@@ -6,7 +6,7 @@ import type { Fields, ReadOf, WriteOf } from './schema.ts'
 /** Reads and writes one version of an API's messages, without frame and header. */
 export interface Codec<Request extends Fields, Response extends Fields> {
   readonly version: number
-  /** Whether compact lengths and tagged fields are used, and the headers that go with them. */
+  /** Whether this version uses compact lengths, tagged fields and the matching headers. */
   readonly flexible: boolean
   readonly readRequest: Read<ReadOf<Request>>
   readonly writeRequest: Write<WriteOf<Request>>
@@ -17,15 +17,15 @@ export interface Codec<Request extends Fields, Response extends Fields> {
 export interface Definition<Name extends string, Request extends Fields, Response extends Fields> {
   readonly key: number
   readonly name: Name
-  /** First and last version that is served, both inclusive. */
+  /** The first and last version that the broker serves, both inclusive. */
   readonly versions: readonly [number, number]
   /**
-   * First version that ApiVersions tells of, where clients want to see older ones than are served.
-   * Those can be read and written, to be answered with UNSUPPORTED_VERSION.
+   * The first version that ApiVersions advertises, if clients need to see older versions than the broker serves. Those
+   * versions have codecs, so that the broker can respond with UNSUPPORTED_VERSION.
    */
   readonly advertisedFrom?: number
   readonly flexibleSince: number
-  /** Set for ApiVersions: a client that does not know yet what the broker speaks must be able to read the header of the answer. */
+  /** Set for ApiVersions, whose response header a client must be able to read before it knows the broker's versions. */
   readonly plainResponseHeader?: boolean
   readonly request: Request
   readonly response: Response
@@ -59,7 +59,7 @@ export class Api<Name extends string, Request extends Fields, Response extends F
     return version >= this.versions[0] && version <= this.versions[1]
   }
 
-  /** The functions for a version, compiled when first asked for; undefined for one that is not advertised. */
+  /** Returns the codec of a version, compiled on first use, or undefined if the version is not advertised. */
   codec (version: number): Codec<Request, Response> | undefined {
     return this.#codecs[version] ?? this.#compile(version)
   }
@@ -84,13 +84,13 @@ export class Api<Name extends string, Request extends Fields, Response extends F
 
 export type AnyApi = Api<string, any, any>
 
-/** A request as it is read: every field is there. */
+/** A decoded request, in which every field is present. */
 export type RequestOf<A extends AnyApi> = ReadOf<A['request']>
-/** A request as it is written: fields with a default may be left out. */
+/** A request to encode, in which fields with a default may be left out. */
 export type RequestToWrite<A extends AnyApi> = WriteOf<A['request']>
-/** A response as it is written: fields with a default may be left out. */
+/** A response to encode, in which fields with a default may be left out. */
 export type ResponseOf<A extends AnyApi> = WriteOf<A['response']>
-/** A response as a client reads it: every field is there. */
+/** A decoded response, in which every field is present. */
 export type ResponseToRead<A extends AnyApi> = ReadOf<A['response']>
 
 export function defineApi<Name extends string, const Request extends Fields, const Response extends Fields> (

@@ -1,4 +1,4 @@
-/** All APIs, by key, that we can read and write. Which of them a broker offers is decided by who routes them. */
+/** All APIs that have codecs, in the order of their keys. The broker's routes decide which of them it offers. */
 import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'
@@ -134,12 +134,15 @@ export type ApiName = keyof Apis
 
 const byKey = new Map<number, AnyApi>(Object.values(apis).map(api => [api.key, api]))
 
-/** The API with this key, or undefined. */
+/** Returns the API with this key, or undefined. */
 export function apiOf (key: number): AnyApi | undefined {
   return byKey.get(key)
 }
 
-/** What an ApiVersions response says of these APIs, by ascending key. It leaves out our own: kafka-python fails at a key that it does not know. */
+/**
+ * Returns the ApiVersions entries of these APIs, by ascending key. RingMQ's own APIs are left out, because kafka-python
+ * fails on an unknown key.
+ */
 export function advertise (
   names: Iterable<ApiName>
 ): Array<{ apiKey: number, minVersion: number, maxVersion: number }> {

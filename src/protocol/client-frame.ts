@@ -1,10 +1,12 @@
-/** Reads and writes frames for clients. Unlike frame.ts, which documents the layout, this file does not load all APIs. */
+/**
+ * Reads and writes frames for clients. Unlike frame.ts, which documents the layout, this file does not load all APIs.
+ */
 import { assert } from '../base/assert.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from './api.ts'
 import type { Reader } from './reader.ts'
 import type { Writer } from './writer.ts'
 
-/** Bytes of the length that precedes every frame. */
+/** The size of the length prefix of every frame. */
 export const lengthBytes = 4
 
 /** Appends a whole request frame. */
@@ -27,7 +29,7 @@ export function writeRequest<A extends AnyApi> (
   writer.endFrame()
 }
 
-/** Reads a response from behind its length to its last byte. */
+/** Reads a response, from just after its length prefix to its last byte. */
 export function readResponse<A extends AnyApi> (
   reader: Reader,
   api: A,

@@ -1,10 +1,12 @@
 /**
- * Turns a message's fields into a function that reads, or writes, one version of it.
+ * Compiles a message's fields into a function that reads or writes one version of the message.
  *
- * The function is made from source text: straight lines of reader or writer calls and one object literal per struct, which
- * the engine inlines and whose objects have one shape in all versions. Closures that walk a list of fields store each field under
- * a name known only at run time; on a one-record produce request they took three to four times as long.
- * The text is made of the definitions in `apis/` alone, nothing from outside gets in.
+ * The function is generated as source text: straight-line reader or writer calls and one object literal per struct. The
+ * engine inlines these, and the objects have the same shape in all versions. Closures that walk a list of fields must
+ * store each field under a name known only at run time; on a one-record produce request they took three to four times
+ * as long.
+ *
+ * The source text comes only from the definitions in `apis/`, never from external input.
  */
 import { assert } from '../base/assert.ts'
 import type { Reader } from './reader.ts'
@@ -14,7 +16,7 @@ import type { Writer } from './writer.ts'
 export type Read<T> = (reader: Reader) => T
 export type Write<T> = (writer: Writer, value: T) => void
 
-/** The reader's and writer's methods for types that differ between plain and flexible versions, and that can be null. */
+/** The reader and writer methods for the nullable types, whose encoding differs between plain and flexible versions. */
 const methods = {
   string: {
     plain: 'string',
@@ -59,7 +61,7 @@ function evaluate<T> (functions: readonly string[], main: string, { name, versio
   )() as T
 }
 
-/** Holds the functions made so far; each is named for its place in the list. */
+/** Collects the generated functions. Each is named after its index in the list. */
 class Source {
   readonly target: Target
   readonly functions: string[] = []
@@ -84,7 +86,7 @@ class Source {
     return Object.entries(fields).filter(([, field]) => field.has(this.target.version))
   }
 
-  /** The tagged fields that the version has, by ascending tag. */
+  /** Returns the tagged fields of this version, by ascending tag. */
   protected tagged (fields: Fields): TaggedField[] {
     const tagged = this.present(fields).flatMap(([name, field]): TaggedField[] =>
       field.tag === undefined ? [] : [[name, field, field.tag]]
@@ -137,14 +139,14 @@ class ReaderSource extends Source {
       ...(field.isNullable(this.target.version) ? ['if (count < 0) return null'] : []),
       'if (count === 0) return []',
       `const elements = [${element}]`,
-      // The count may claim what only looks possible: the array grows as its elements prove to be there.
+      // The count is untrusted, so the array grows as its elements are read instead of being preallocated.
       `for (let i = 1; i < count; i++) elements.push(${element})`,
       'return elements'
     ])
     return `${name}(r)`
   }
 
-  /** The fewest bytes a value can take. */
+  /** Returns the minimum encoded size of a value. */
   #bytesMin (field: AnyField): number {
     const { type } = field
     const { version, flexible } = this.target
@@ -171,7 +173,7 @@ class WriterSource extends Source {
   #field (name: string, field: AnyField): string[] {
     const nullHere = field.isNullable(this.target.version)
     const lines = [`let $${name} = m.${name}`]
-    // A field that may be left out, or that other versions let be null, in a version that cannot say so.
+    // The field is nullable only in other versions, so this version writes a null or missing value as empty.
     if (!nullHere && field.nullableFirst <= field.nullableLast) {
       lines.push(`if ($${name} === undefined || $${name} === null) $${name} = ${empty(field)}`)
     } else lines.push(`if ($${name} === undefined) $${name} = ${literal(field.fallback)}`)
@@ -219,7 +221,9 @@ class WriterSource extends Source {
   }
 }
 
-/** A default as source text. Arrays are made anew each time, as readers give them away. */
+/**
+ * Returns a default value as source text. Arrays are allocated on each use, because readers hand them to their callers.
+ */
 function literal (fallback: unknown): string {
   return fallback instanceof Uint8Array ? 'new Uint8Array(0)' : JSON.stringify(fallback)
 }

@@ -1,12 +1,13 @@
 /**
- * Frames: a big-endian int32 length, a header, a message.
+ * A frame consists of a big-endian int32 length, a header and a message.
  *
  * ```
  *  request   length:int32 key:int16 version:int16 correlationId:int32 clientId:nullable string [tags] message
  *  response  length:int32 correlationId:int32 [tags] message
  * ```
- * The tags are there in flexible versions, but never in the answer to ApiVersions. The client id keeps its old encoding in all.
- * Request header version 0 (no client id) belongs to one API between old brokers and is not spoken.
+ * Flexible versions have the tags, except in the ApiVersions response. The client id keeps its non-compact encoding in
+ * all versions. Request header version 0 (no client id) is not supported; only one API between old Kafka brokers used
+ * it.
  */
 import { assert } from '../base/assert.ts'
 import type { AnyApi, Codec, ResponseOf } from './api.ts'
@@ -19,11 +20,11 @@ import type { Writer } from './writer.ts'
 
 export { lengthBytes, readResponse, writeRequest } from './client-frame.ts'
 
-/** Key, version, correlation id, and a client id of null. */
+/** The smallest header has a key, a version, a correlation id and a null client id. */
 const requestHeaderBytesMin = 10
 
 /**
- * Returns the size of the frame that starts at `start`, its length included, or 0 while fewer than four bytes are there.
+ * Returns the size of the frame at `start`, including its length prefix, or 0 if fewer than four bytes have arrived.
  *
  * @throws ProtocolError  the length is negative, too small for a header, or above `frameBytesMax`
  */
@@ -40,16 +41,16 @@ export interface RequestHeader {
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** Undefined for a key that we do not know. */
+  /** The API, or undefined if the key is unknown. */
   readonly api: AnyApi | undefined
-  /** Reads the request and writes its answer; undefined for a version that we do not know. */
+  /** The codec that reads the request and writes its response, or undefined if the version is unknown. */
   readonly codec: Codec<any, any> | undefined
 }
 
 /**
  * Reads a request's header, and leaves the reader at the message.
  *
- * For an unknown API or version only the first three fields are sure: what follows may have another layout.
+ * For an unknown API or version, only the first three fields are read, because the rest may have another layout.
  */
 export function readRequestHeader (reader: Reader): RequestHeader {
   const apiKey = reader.int16()
@@ -64,10 +65,10 @@ export function readRequestHeader (reader: Reader): RequestHeader {
 }
 
 /**
- * Reads the message behind a header. Bytes behind its last field are ignored, as Kafka ignores them: clients send some
- * (librdkafka from version 2.1 sends three behind a Metadata request).
+ * Reads the message that follows a header. Trailing bytes are ignored, as in Kafka, because some clients send them:
+ * librdkafka 2.1 and later sends three after a Metadata request.
  *
- * @throws ProtocolError  it is malformed
+ * @throws ProtocolError  the message is malformed
  */
 export function readRequest<Request extends Fields> (reader: Reader, codec: Codec<Request, any>): ReadOf<Request> {
   return codec.readRequest(reader)

@@ -1,4 +1,4 @@
-/** What the APIs about jobs have in common. */
+/** The fields that the job APIs share. */
 import { int16, int32, int64, string } from './schema.ts'
 
 export const jobsError = {
@@ -12,8 +12,8 @@ export const reservedJob = {
   tube: string(),
   priority: int64(),
   ttrMs: int64(),
-  /** How often it was reserved, this time included. */
+  /** The number of reservations of the job, including this one. */
   attempts: int32(),
-  /** How many of these ended by the TTR or a lost worker. Counted from feature level 8 on. */
+  /** The number of attempts that ended by a TTR timeout or a lost worker. They are counted from feature level 8 on. */
   crashes: int32().tagged(0)
 }

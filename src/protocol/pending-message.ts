@@ -1,13 +1,16 @@
-/** What the APIs about pending messages have in common: how they name a message, and what they say of it. */
+/** The fields that the APIs for pending messages share, to identify a message and to describe it. */
 import { array, byteString, int16, int32, int64, int8, string, uuid, zeroUuid } from './schema.ts'
 
-/** A topic is named, or has an empty name and an id. */
+/** A topic is identified by its name or, if the name is empty, by its id. */
 export const topicName = { name: string().or(''), topicId: uuid().or(zeroUuid) }
 
-/** Why a partition did not do what it was asked. */
+/** The error fields of one partition's result. */
 export const partitionError = { errorCode: int16(), errorMessage: string().nullable().or(null) }
 
-/** Names one message: by the offset in its id, or, with -1, by its own id, which is unique in its partition. */
+/**
+ * Identifies a message by the offset in its id or, if that is -1, by its idempotency key, which is unique in the
+ * partition.
+ */
 const name = {
   offset: int64().or(-1),
   ownId: string().nullable().or(null)
@@ -20,7 +23,7 @@ export const messagesRequest = {
   })
 }
 
-/** `state`: see `PendingStatus` of base/domain/pending-status.ts. */
+/** Describes a pending message. `state` is a `PendingStatus`; see base/domain/pending-status.ts. */
 export const pendingMessage = {
   errorCode: int16().or(0),
   offset: int64().or(-1),
@@ -29,7 +32,10 @@ export const pendingMessage = {
   dueMs: int64().or(-1),
   attempts: int32().or(0),
   bytes: int32().or(0),
-  /** Where consumers find the message; -1: it is not delivered, or that is forgotten. */
+  /**
+   * The offset at which consumers find the message, or -1 if it is not delivered or the broker has forgotten the
+   * offset.
+   */
   deliveredOffset: int64().or(-1)
 }
 
@@ -45,7 +51,7 @@ export const messagesResponse = {
   })
 }
 
-/** Batches with messages that become pending. */
+/** The request of the APIs that store batches of pending messages. */
 export const batchesStored = {
   timeoutMs: int32(),
   topics: array({
@@ -62,9 +68,12 @@ export const batchesResponse = {
       index: int32(),
       errorCode: int16(),
       errorMessage: string().nullable(),
-      /** Of a batch that was refused for one of its messages: the place of that one. The others may be sent again without it. */
+      /**
+       * The index of the record that caused the batch to be rejected, or -1. The client may resend the other records
+       * without it.
+       */
       badRecord: int32().or(-1),
-      /** The offset in the id of a delayed message is this one plus its place in the batch. */
+      /** The offset in a delayed message's id is this base offset plus the message's index in the batch. */
       baseOffset: int64().or(-1)
     })
   })

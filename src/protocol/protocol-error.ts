@@ -1,4 +1,7 @@
-/** Input that breaks the protocol: truncated, oversized, a length that lies. The sender's fault; it costs the sender its connection. */
+/**
+ * The input violates the protocol: it is truncated, is oversized or has a wrong length. The sender is at fault, and its
+ * connection is closed.
+ */
 export class ProtocolError extends Error {
   override name = 'ProtocolError'
 }

@@ -1,22 +1,25 @@
 /**
- * Reads Kafka's primitive types from bytes that came from outside. Every length is checked against what is there before
- * anything is allocated or looked at, so wrong input ends in a {@link ProtocolError} and nothing else.
+ * Reads Kafka's primitive types from untrusted bytes. Every length is checked against the remaining input before
+ * anything is allocated or read, so malformed input can only cause a {@link ProtocolError}.
  *
- * Strings are decoded; byte fields are views of the input, valid as long as the input is.
+ * Strings are decoded. Byte fields are views of the input, and are valid as long as the input is.
  */
 import { readText } from '../base/text/short-text.ts'
 import { ProtocolError } from './protocol-error.ts'
 
 /**
- * Array elements one frame may hold. An empty topic takes three bytes on the wire and some 150 in memory,
- * so without a bound a large frame of honest counts would still take fifty times its size.
+ * The maximum number of array elements in one frame. An empty topic takes three bytes on the wire and about 150 in
+ * memory, so without this bound even a well-formed frame could take fifty times its size.
  */
 const elementsMax = 500_000
 
-/** The old encoding has an int16 for a string's length; the compact one is held to the same, so that any string read in one can be written in the other. */
+/**
+ * The non-compact encoding stores a string's length in an int16. Compact strings have the same limit, so that any
+ * string read in one encoding can be written in the other.
+ */
 export const stringBytesMax = 0x7fff
 
-/** Ids come again with every request: they are found in a table instead of written anew. A power of two. */
+/** The size of the UUID cache, a power of two. The same ids recur in every request, so their hex strings are reused. */
 const internSlots = 1024
 const uuids: (string | undefined)[] = new Array(internSlots).fill(undefined)
 /** The four words of the UUID in the same slot of `uuids`. */
@@ -26,13 +29,13 @@ const noBytes = new Uint8Array(0)
 
 export class Reader {
   bytes: Uint8Array
-  /** Index in `bytes` of the next byte to read. */
+  /** The index in `bytes` of the next byte to read. */
   position: number
-  /** Exclusive: nothing from here on belongs to this frame. */
+  /** The exclusive end of the frame in `bytes`. */
   end: number
   #elementsLeft: number
 
-  /** @param elementsLeft  most array elements that the frame may hold */
+  /** @param elementsLeft  the maximum number of array elements in the frame */
   constructor (bytes: Uint8Array = noBytes, start = 0, end: number = bytes.length, elementsLeft = elementsMax) {
     this.bytes = bytes
     this.position = start
@@ -40,7 +43,7 @@ export class Reader {
     this.#elementsLeft = elementsLeft
   }
 
-  /** Starts over at other bytes, so that one reader serves every frame of a thread. */
+  /** Points the reader at other bytes, so that one reader serves every frame of a thread. */
   reset (bytes: Uint8Array, start: number, end: number): this {
     this.bytes = bytes
     this.position = start
@@ -96,18 +99,21 @@ export class Reader {
     return b[i]! << 24 | b[i + 1]! << 16 | b[i + 2]! << 8 | b[i + 3]!
   }
 
-  /** @throws ProtocolError  the value is not a safe integer: nothing that counts, and no clock, reaches 2^53 */
+  /** @throws ProtocolError  the value is not a safe integer; no counter or timestamp reaches 2^53 */
   int64 (): number {
     const high = this.int32()
     const low = this.int32() >>> 0
-    // Below -2^21 only -2^53 and less; that one number is refused as well.
+    // A high word of -2^21 is safe except with a low word of 0, which gives exactly -2^53.
     if (high >= 0x200000 || high < -0x200000 || (high === -0x200000 && low === 0)) {
       throw new ProtocolError('an int64 is not a safe integer')
     }
     return high * 0x100000000 + low
   }
 
-  /** For values that a user picks freely, such as "the largest timestamp": what is not a safe integer becomes the nearest one. */
+  /**
+   * Reads an int64 and clamps it to the safe integers. It serves values that users choose freely, such as "the largest
+   * timestamp".
+   */
   saturatedInt64 (): number {
     const high = this.int32()
     const low = this.int32() >>> 0
@@ -116,7 +122,7 @@ export class Reader {
     return high * 0x100000000 + low
   }
 
-  /** An unsigned LEB128 number of at most 32 bits. */
+  /** Reads an unsigned LEB128 number of at most 32 bits. */
   uvarint (): number {
     let i = this.position
     const b = this.bytes
@@ -139,7 +145,7 @@ export class Reader {
     throw new ProtocolError('a varint has more than 32 bits')
   }
 
-  /** 16 bytes as 32 lower-case hex digits. */
+  /** Reads 16 bytes as 32 lower-case hex digits. */
   uuid (): string {
     const i = this.#take(16)
     const b = this.bytes
@@ -198,12 +204,12 @@ export class Reader {
     return length === -1 ? null : this.#view(length)
   }
 
-  /** The number of elements of an array, each of which takes `elementBytesMin` bytes or more. */
+  /** Reads the length of an array whose elements each take at least `elementBytesMin` bytes. */
   count (elementBytesMin: number): number {
     return this.#elements(lengthOf(this.int32(), 'array'), elementBytesMin)
   }
 
-  /** As {@link count}; -1 for null. */
+  /** Like {@link count}, but returns -1 for null. */
   nullableCount (elementBytesMin: number): number {
     const count = this.int32()
     return count === -1 ? -1 : this.#elements(lengthOf(count, 'array'), elementBytesMin)
@@ -218,7 +224,7 @@ export class Reader {
     return count === -1 ? -1 : this.#elements(count, elementBytesMin)
   }
 
-  /** Passes over a section of tagged fields none of which is known. */
+  /** Skips a section of tagged fields. */
   skipTags (): void {
     let last = -1
     for (let left = this.uvarint(); left > 0; left--) {
@@ -227,14 +233,14 @@ export class Reader {
     }
   }
 
-  /** The next tag of a section; tags ascend. */
+  /** Reads the next tag of a section. Tags must ascend. */
   tag (last: number): number {
     const tag = this.uvarint()
     if (tag <= last) throw new ProtocolError(`tag ${tag} after tag ${last}`)
     return tag
   }
 
-  /** The exclusive end of a tagged field's value, the length of which comes next. */
+  /** Reads the length of a tagged field, and returns the exclusive end of its value. */
   taggedEnd (): number {
     const bytes = this.uvarint()
     if (bytes > this.remaining) this.#truncated(bytes)

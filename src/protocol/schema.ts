@@ -1,17 +1,17 @@
 /**
- * The language in which messages are described: fields with a type, the versions that have them, and a default.
- * The types of requests and responses follow from the description.
+ * The schema language for messages. Each field has a type, a range of versions and a default. The TypeScript types of
+ * requests and responses are derived from the schema.
  *
  * ```ts
  * const topic = {
- *   name: string().until(12).or(''),        // versions 0 to 12; '' when read from, or left out for, a later one
+ *   name: string().until(12).or(''),        // versions 0 to 12; '' when read from a later one, or left out
  *   topicId: uuid().since(13).or(zeroUuid),
- *   rack: string().nullable(),              // null in every version; may be left out: null
+ *   rack: string().nullable(),              // nullable in every version; null when left out
  *   partitions: array({ index: int32() })
  * }
  * ```
- * A field that a version lacks is read as its default, so that code above never asks for the version to find a field,
- * and is dropped when written.
+ * A field that a version lacks is read as its default and skipped when written, so callers never check the version to
+ * access a field.
  */
 
 /** The UUID that means "none". */
@@ -48,22 +48,22 @@ interface Properties {
 }
 
 /**
- * @typeParam Read      what a reader gives
- * @typeParam Write     what a writer takes
- * @typeParam Optional  whether it may be left out when written
+ * @typeParam Read      the type that a reader returns
+ * @typeParam Write     the type that a writer accepts
+ * @typeParam Optional  whether the field may be left out when writing
  */
 export class Field<Read, Write = Read, Optional extends boolean = false> implements Properties {
   declare readonly types: { read: Read, write: Write, optional: Optional }
   readonly type: Type
-  /** First and last version with this field, both inclusive. */
+  /** The first and last version with this field, both inclusive. */
   readonly first: number
   readonly last: number
-  /** First and last version in which null can be said, both inclusive. */
+  /** The first and last version in which the field is nullable, both inclusive. */
   readonly nullableFirst: number
   readonly nullableLast: number
-  /** The number of a tagged field, one that is written only where it differs from its default. */
+  /** The tag of a tagged field. Such a field is written only if it differs from its default. */
   readonly tag: number | undefined
-  /** What stands for a field that is not there. */
+  /** The default, which is used when the field is absent. */
   readonly fallback: unknown
 
   constructor (properties: Properties) {
@@ -76,27 +76,29 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.fallback = properties.fallback
   }
 
-  /** The first version that has the field. */
+  /** Sets the first version that has the field. */
   since (version: number): Field<Read, Write, Optional> {
     return new Field({ ...this, first: version })
   }
 
-  /** The last version that has the field. */
+  /** Sets the last version that has the field. */
   until (version: number): Field<Read, Write, Optional> {
     return new Field({ ...this, last: version })
   }
 
-  /** May be null in these versions, and is null by default. Written as empty in a version that cannot say null. */
+  /**
+   * Makes the field nullable in these versions, with null as its default. Other versions write null as an empty value.
+   */
   nullable (first = 0, last = Infinity): Field<Read | null, Write | null, true> {
     return new Field({ ...this, nullableFirst: first, nullableLast: last, fallback: null })
   }
 
-  /** The default. */
+  /** Sets the default. */
   or (fallback: Write): Field<Read, Write, true> {
     return new Field({ ...this, fallback })
   }
 
-  /** A tagged field with a default of its own: an empty array, 0, false. */
+  /** Makes the field a tagged one. Unless `or` sets a default, it has that of its type: an empty array, 0 or false. */
   tagged (tag: number): Field<Read, Write, true> {
     return new Field({ ...this, tag })
   }
@@ -112,10 +114,10 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
 
 type OptionalKeys<F extends Fields> = { [K in keyof F]: F[K]['types']['optional'] extends true ? K : never }[keyof F]
 
-/** What a reader gives for these fields: all of them. */
+/** The object that a reader returns for these fields. Every field is present. */
 export type ReadOf<F extends Fields> = { -readonly [K in keyof F]: F[K]['types']['read'] }
 
-/** What a writer takes for these fields: those with a default may be left out. */
+/** The object that a writer accepts for these fields. Fields with a default may be left out. */
 export type WriteOf<F extends Fields> =
   { readonly [K in Exclude<keyof F, OptionalKeys<F>>]: F[K]['types']['write'] } &
   { readonly [K in OptionalKeys<F>]?: F[K]['types']['write'] | undefined }
@@ -135,18 +137,18 @@ function field<Read, Write = Read> (type: Type, fallback: unknown): Field<Read, 
 export const bool = (): Field<boolean> => field({ kind: 'bool' }, false)
 export const int8 = (): Field<number> => field({ kind: 'int8' }, 0)
 export const int16 = (): Field<number> => field({ kind: 'int16' }, 0)
-/** A port. */
+/** The type of port numbers. */
 export const uint16 = (): Field<number> => field({ kind: 'uint16' }, 0)
 export const int32 = (): Field<number> => field({ kind: 'int32' }, 0)
-/** A safe integer; anything beyond is a ProtocolError when read. */
+/** An int64 that must be a safe integer. Reading any other value throws a ProtocolError. */
 export const int64 = (): Field<number> => field({ kind: 'int64' }, 0)
-/** An int64 that users choose, such as a timestamp to look for: what lies beyond the safe integers is read as the nearest of them. */
+/** An int64 that users choose, such as a timestamp to search for. Reading clamps it to the safe integers. */
 export const saturatedInt64 = (): Field<number> => field({ kind: 'saturatedInt64' }, 0)
-/** 32 hex digits. */
+/** A UUID, represented as 32 hex digits. */
 export const uuid = (): Field<string> => field({ kind: 'uuid' }, zeroUuid)
-/** At most 32767 bytes of UTF-8. */
+/** A string of at most 32767 bytes of UTF-8. */
 export const string = (): Field<string> => field({ kind: 'string' }, '')
-/** Bytes, among them record batches: a view when read, taken by reference when written and large. */
+/** Raw bytes, such as record batches. A reader returns a view, and a writer takes large values by reference. */
 export const byteString = (): Field<Uint8Array> => field({ kind: 'byteString' }, new Uint8Array(0))
 
 export const struct = <const F extends Fields>(fields: F): Field<ReadOf<F>, WriteOf<F>> =>

@@ -2,60 +2,66 @@
  * Writes Kafka's primitive types into blocks of memory, many frames in a row, and takes large byte fields by reference.
  *
  * ```
- *   block 1                                  by reference       block 1 goes on
+ *   block 1                                  by reference       block 1 continues
  *  | length | header | fields ... | count | -> record bytes -> | tags | length | header | ...
  *  ^ patched at endFrame
  * ```
- * Bytes that {@link Writer.finish} has given out are not written again, unless they are taken back: the next frames go behind
- * them, and a full block is left to its readers. A socket may therefore hold on to the parts for as long as it likes.
+ * Bytes that {@link Writer.finish} has returned are never overwritten, unless {@link Writer.takeBack} reclaims them.
+ * Later frames are written after them, and a full block is replaced rather than reused. A socket may therefore hold on
+ * to the parts for any length of time.
  */
 import { assert } from '../base/assert.ts'
 import { stringBytesMax } from './reader.ts'
 
 /** Below this many bytes a copy costs less than one more part for the socket to gather. */
 const spliceBytesMin = 1024
-/** One answer that a slow client has not taken keeps its whole block in memory, so blocks are small. */
+/** Blocks are small, because one response that a slow client has not read keeps its whole block in memory. */
 const blockBytes = 16 * 1024
-/** The length of a frame is an int32. What it holds is shorter, so this bounds byte strings and arrays too. */
+/** The length of a frame is an int32. This also bounds the byte strings and arrays inside the frame. */
 const frameBytesMax = 0x7fffffff
-/** Of a text that is refused, the beginning says which one it is. */
+/** The number of leading characters that an error quotes to identify a rejected string. */
 const shownLength = 20
 
-/** The UUID written last: answers name the same topic again and again. */
+/** Caches the last UUID written, because consecutive responses usually name the same topic. */
 let lastUuid = ''
 const lastUuidBytes = new Uint8Array(16)
-/** The value of each hex digit by its character code; above 0x0f for what is none. */
+/** The value of each hex digit by its character code. Other characters map to a value above 0x0f. */
 const hexDigits = Uint8Array.from(
   { length: 128 },
   (_, code) => '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase())
 )
 
-/** What becomes of a text that is too long for the protocol. */
+/** Whether a string that is too long for the protocol is rejected or truncated. */
 export type LongText = 'reject' | 'cut'
 
 export class Writer {
   readonly #blockBytes: number
   readonly #longText: LongText
   #block: Buffer
-  /** Where the part that is being written starts in the block. */
+  /** The start of the current part in the block. */
   #start = 0
   #position = 0
   #parts: Uint8Array[] = []
-  /** Bytes in `#parts`. */
+  /** The total size of `#parts`. */
   #partsBytes = 0
-  /** The open frame's length prefix: its block, its index there, and the bytes written before it. */
+  /**
+   * The location of the open frame's length prefix (block and index), and the byte count at which its content starts.
+   */
   #frameBlock: Buffer
   #framePosition = -1
   #frameStart = 0
-  /** Where what was written since the last {@link finish} begins in the block, and where what that one gave out did. */
+  /**
+   * The positions in the block at which the output since the last {@link finish} starts, and at which the output that
+   * this call returned starts.
+   */
   #runStart = 0
   #givenStart = 0
   #given: Uint8Array[] | undefined
 
   /**
-   * @param bytes     size of a block; one value larger than that gets a block of its own
-   * @param longText  brokers cut, at a character: they must answer, and error messages quote names of any length. A client refuses, as the
-   *                  beginning of a name is another name
+   * @param bytes     the size of a block; a larger value gets a block of its own
+   * @param longText  A broker truncates at a character boundary, because it must respond and its error messages quote
+   *   names of any length. A client rejects the string, because a truncated name is a different name.
    */
   constructor (bytes: number = blockBytes, longText: LongText = 'reject') {
     this.#blockBytes = bytes
@@ -64,12 +70,12 @@ export class Writer {
     this.#frameBlock = this.#block
   }
 
-  /** Bytes written since the last {@link finish}. */
+  /** The number of bytes written since the last {@link finish}. */
   get bytes (): number {
     return this.#partsBytes + this.#position - this.#start
   }
 
-  /** Leaves room for a frame's length. Frames do not nest. */
+  /** Starts a frame and reserves space for its length. Frames do not nest. */
   beginFrame (): this {
     assert(this.#framePosition === -1, 'a frame is open')
     this.#reserve(4)
@@ -80,7 +86,10 @@ export class Writer {
     return this
   }
 
-  /** Fills in the length of what was written since {@link beginFrame}. @throws RangeError  it is too long for the protocol */
+  /**
+   * Fills in the length of the frame that {@link beginFrame} started.
+   * @throws RangeError  the frame is too long for the protocol
+   */
   endFrame (): this {
     assert(this.#framePosition !== -1, 'no frame is open')
     const bytes = this.bytes - this.#frameStart
@@ -92,7 +101,9 @@ export class Writer {
     return this
   }
 
-  /** Returns what was written since the last call, in order, as parts for one gathered write, and starts anew behind it. */
+  /**
+   * Returns the output since the last call, in order, as the parts of one vectored write. Writing continues after them.
+   */
   finish (): Uint8Array[] {
     assert(this.#framePosition === -1, 'a frame is open')
     this.#closePart()
@@ -105,7 +116,7 @@ export class Writer {
     return parts
   }
 
-  /** These parts have been used: if {@link finish} gave out nothing since, the same memory takes what comes next. */
+  /** Reclaims the memory of parts that have been sent, if they are the latest result of {@link finish}. */
   takeBack (parts: Uint8Array[]): void {
     if (parts !== this.#given) return
     assert(this.bytes === 0, 'nothing is being written')
@@ -152,7 +163,7 @@ export class Writer {
     this.int32(low)
   }
 
-  /** As {@link int64}, but the largest and the smallest safe integer stand for the largest and smallest int64. */
+  /** Like {@link int64}, but the largest and smallest safe integers are written as the largest and smallest int64. */
   saturatedInt64 (value: number): void {
     if (value >= Number.MAX_SAFE_INTEGER) {
       this.int32(0x7fffffff)
@@ -184,7 +195,7 @@ export class Writer {
     this.#position += 16
   }
 
-  /** @throws RangeError  the text is too long for the protocol, and this writer does not cut */
+  /** @throws RangeError  the string is too long for the protocol, and this writer does not truncate */
   string (value: string): void {
     const length = textBytes(value)
     if (length > stringBytesMax) return this.string(this.#cut(value, length))
@@ -197,7 +208,7 @@ export class Writer {
     else this.string(value)
   }
 
-  /** Held to the same length as {@link string}. */
+  /** Has the same length limit as {@link string}. */
   compactString (value: string): void {
     const length = textBytes(value)
     if (length > stringBytesMax) return this.compactString(this.#cut(value, length))
@@ -230,7 +241,7 @@ export class Writer {
     else this.compactByteString(value)
   }
 
-  /** The number of elements of an array; -1 for null. */
+  /** Writes the length of an array, or -1 for null. */
   count (value: number): void {
     this.int32(value)
   }
@@ -239,7 +250,9 @@ export class Writer {
     this.uvarint(value + 1)
   }
 
-  /** One tagged field. Rare, so its length is found by writing it to a side. */
+  /**
+   * Writes one tagged field. Tagged fields are rare, so the value goes through a temporary writer to find its length.
+   */
   tagged<T> (tag: number, value: T, write: (writer: Writer, value: T) => void): void {
     const side = new Writer(256, this.#longText)
     write(side, value)
@@ -248,7 +261,10 @@ export class Writer {
     for (const part of side.finish()) this.splice(part)
   }
 
-  /** Adds bytes: small ones are copied, large ones are taken by reference and must not change until the parts have been sent. */
+  /**
+   * Appends bytes. Small arrays are copied. Large ones are taken by reference, and must not change until the parts have
+   * been sent.
+   */
   splice (bytes: Uint8Array): void {
     if (bytes.length < spliceBytesMin) {
       this.#reserve(bytes.length)
@@ -261,7 +277,10 @@ export class Writer {
     this.#partsBytes += bytes.length
   }
 
-  /** Makes room for `bytes` in a row; what is in the old block stays there as a part. */
+  /**
+   * Ensures that `bytes` contiguous bytes are free. If that takes a new block, the output in the old one becomes a
+   * part.
+   */
   #reserve (bytes: number): void {
     if (this.#position + bytes > this.#block.length) this.#nextBlock(bytes)
   }
@@ -287,7 +306,7 @@ export class Writer {
         }…" is too long: it has ${length} bytes, and Kafka's protocol allows ${stringBytesMax}`
       )
     }
-    // As a stream: the character that the cut went through is left out.
+    // Stream mode drops a character that the cut has split.
     return new TextDecoder('utf-8', { ignoreBOM: true }).decode(Buffer.from(value).subarray(0, stringBytesMax), {
       stream: true
     })
@@ -300,14 +319,14 @@ export class Writer {
     if (length === value.length && length <= 64) {
       for (let i = 0; i < length; i++) block[start + i] = value.charCodeAt(i)
     } else {
-      // Not TextEncoder.encodeInto: in Node 26 it drops the last character of some texts when the room is exact.
+      // TextEncoder.encodeInto is avoided: in Node 26 it drops the last character of some strings that fit exactly.
       block.write(value, start, length)
     }
     this.#position = start + length
   }
 }
 
-/** Bytes of the text in UTF-8. */
+/** Returns the length of the string in UTF-8 bytes. */
 function textBytes (value: string): number {
   const length = value.length
   if (length > 64) return Buffer.byteLength(value)

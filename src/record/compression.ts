@@ -1,8 +1,10 @@
 /**
- * The codecs of record batches, by the number in the batch's attributes. The one home of lz4-napi, snappy and node:zlib.
+ * The compression codecs of record batches, by their number in the batch's attributes. This module wraps lz4-napi,
+ * snappy and node:zlib.
  *
- * Decompression never gives more than it is told to: where a library has no such bound, the size is found before it is called.
- * Everything is synchronous and costs as much as the data is long: a batch is opened off the reactor's hot path.
+ * Decompression never exceeds the caller's size limit: if a library has no such limit, the size is computed before
+ * calling it. All functions are synchronous and take time proportional to the data, so batches are decompressed off the
+ * reactor's hot path.
  */
 import type * as Lz4 from 'lz4-napi'
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
@@ -11,7 +13,10 @@ import { loadPackage } from '../base/load-package.ts'
 
 let lz4: typeof Lz4 | undefined
 let snappy: typeof Snappy | undefined
-/** Loaded by the first batch that needs them: most brokers start without, and a bundled client does not contain them. */
+/**
+ * The native codecs are loaded on first use: most brokers start without them, and a bundled client does not contain
+ * them.
+ */
 const loadLz4 = (): typeof Lz4 => (lz4 ??= loadPackage<typeof Lz4>('lz4-napi'))
 const loadSnappy = (): typeof Snappy => (snappy ??= loadPackage<typeof Snappy>('snappy'))
 
@@ -24,15 +29,18 @@ export const Codec = {
 } as const
 export type Codec = typeof Codec[keyof typeof Codec]
 
-/** Bytes that are not what their codec says, or that hold more than is allowed: the fault of whoever compressed them. */
+/** The bytes are invalid for their codec, or decompress to more than is allowed. Their producer is at fault. */
 export class CompressionError extends Error {
   override name = 'CompressionError'
 }
 
-/** More comes out than was allowed: the bytes may be sound all the same. */
+/** The decompressed size exceeds the limit. The bytes may still be valid. */
 export class UnpackedSizeError extends CompressionError {}
 
-/** Returns the compressed bytes: gzip, a raw snappy block, an LZ4 frame with independent blocks, a zstd frame; the input itself for `none`. */
+/**
+ * Returns the compressed bytes: a gzip stream, a raw snappy block, an LZ4 frame with independent blocks, or a zstd
+ * frame. With `none` it returns the input itself.
+ */
 export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
   switch (codec) {
     case Codec.none:
@@ -49,15 +57,15 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns what was compressed; the input itself for `none`.
+ * Returns the decompressed bytes, or the input itself for `none`.
  *
- * @param codec     the number in the batch's attributes; any number
- * @param bytesMax  the most bytes that may come out
- * @throws UnpackedSizeError  more than `bytesMax` bytes
- * @throws CompressionError  an unknown codec or malformed input
+ * @param codec     the number in the batch's attributes, which need not be valid
+ * @param bytesMax  the maximum decompressed size
+ * @throws UnpackedSizeError  the result would exceed `bytesMax`
+ * @throws CompressionError  the codec is unknown or the input is malformed
  */
 export function decompress (codec: number, bytes: Uint8Array, bytesMax: number): Uint8Array {
-  // zlib's own bound is at least 1.
+  // zlib requires a limit of at least 1.
   const maxOutputLength = Math.max(1, bytesMax)
   let content: Uint8Array | undefined
   try {
@@ -88,7 +96,10 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
   return content
 }
 
-/** snappy-java's stream begins with this; two int32 versions follow, then blocks, each behind its int32 length. */
+/**
+ * The magic bytes of a snappy-java stream. Two int32 versions follow, and then blocks, each prefixed by an int32
+ * length.
+ */
 const xerialMagic = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0)
 const xerialHeaderBytes = 16
 
@@ -108,7 +119,7 @@ function unsnap (bytes: Uint8Array, bytesMax: number): Uint8Array {
   return Buffer.concat(parts)
 }
 
-/** A raw block starts with the size of what is in it, as a varint; the library holds the block to that. */
+/** A raw block starts with its decompressed size as a varint, and the library enforces that size. */
 function unsnapBlock (block: Uint8Array, bytesMax: number): Uint8Array {
   let size = 0
   for (let i = 0, scale = 1; i < 5; i++, scale *= 0x80) {
@@ -128,13 +139,15 @@ function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 /**
- * The size of what an LZ4 frame holds, or more than `bytesMax` as soon as that is passed.
+ * Returns the decompressed size of an LZ4 frame. It stops early, with a larger number, once `bytesMax` is exceeded.
  *
  * ```
- *  magic | flags, block size | content size? | dictionary id? | header checksum | (size, block, checksum?) ... | 0 | checksum?
- *  block: (token: literals << 4 | matches, more literals?, literals, distance, more matches?) ... the last one stops after its literals
+ *  frame: magic | flags, block size | content size? | dictionary id? | header checksum
+ *         | (size, block, checksum?) ... | 0 | checksum?
+ *  block: (token: literals << 4 | matches, more literals?, literals, distance, more matches?) ...
+ *         the last sequence stops after its literals
  * ```
- * A match may turn three bytes into hundreds, and the library takes no bound, so the lengths are added up first.
+ * A match can expand three bytes into hundreds, and the library has no size limit, so the lengths are summed first.
  */
 function lz4ContentBytes (frame: Uint8Array, bytesMax: number): number {
   const view = viewOf(frame)
@@ -192,7 +205,7 @@ function viewOf (bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** A Buffer on the same memory, as one library's types want. */
+/** Returns a Buffer on the same memory, as the types of lz4-napi require. */
 function asBuffer (bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -1,12 +1,12 @@
 /**
- * Control batches: what brokers write into a log among the clients' batches. Clients do not get them. The key of their one record says
- * which kind it is: version int16, type int16.
+ * The control batches that brokers write into a log between the clients' batches. Clients never receive them. Each has
+ * one record, whose key (version int16, type int16) gives its type.
  *
  * | type | value |
  * |---|---|
  * | 2 | Kafka's LeaderChangeMessage, version 0: a leader's term begins |
- * | 100 | MessagePack {voters, outgoing, learners, generation?}: who is in the Raft group from here on |
- * | 101 | MessagePack {offset}: records below are deleted |
+ * | 100 | MessagePack {voters, outgoing, learners, generation?}: the Raft group's membership from here on |
+ * | 101 | MessagePack {offset}: the records below this offset are deleted |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -36,7 +36,7 @@ function controlBatch (type: number, value: Uint8Array): Uint8Array {
   return buildBatch({ attributes: controlAttribute, records: [{ key, value }] })
 }
 
-/** @param leader, voters  Kafka's broker ids, as its tools show them */
+/** Returns the batch that starts a term. `leader` and `voters` are Kafka broker ids, which Kafka's tools display. */
 export function leaderChangeBatch (leader: number, voters: readonly number[]): Uint8Array {
   // version int16, leaderId int32, voters and grantingVoters as compact arrays of (int32, no tags), no tags
   const bytes = new Uint8Array(2 + 4 + 2 * (1 + voters.length * 5) + 1)
@@ -64,7 +64,10 @@ export function logStartBatch (offset: number): Uint8Array {
   return controlBatch(ControlType.logStart, encode({ offset }))
 }
 
-/** What a stored batch tells the broker; undefined for a client's batch, and for kinds that only others know. */
+/**
+ * Decodes the control record of a stored batch. Returns undefined for a client's batch, and for control types that
+ * other modules handle.
+ */
 export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
   if (!isControl(batch, 0)) return undefined
   const [record] = readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0))

@@ -1,22 +1,22 @@
-/** The types of control records. Stored for ever: a number is never used again. */
+/** The types of control records. They are stored on disk, so a number must never be reused. */
 export const ControlType = {
-  /** Kafka's: a transaction ends. */
+  /** Kafka's transaction markers. */
   abort: 0,
   commit: 1,
-  /** Kafka's: a leader's term begins. */
+  /** Kafka's record for the start of a leader's term. */
   leaderChange: 2,
-  /** Who is in the Raft group. */
+  /** The membership of the Raft group. */
   configuration: 100,
-  /** Where the log is to start. */
+  /** A new log start offset. */
   logStart: 101,
-  /** Of a partition's pending messages. */
+  /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
   deliver: 1001,
   change: 1002,
   end: 1003,
   relocated: 1004,
-  /** Stands in no log: an answer to a client has it in place of hidden batches. */
+  /** A filler is never stored. It replaces hidden batches in a fetch response. */
   filler: 1005,
-  /** Stands for a batch of an idempotent producer whose messages were all there already. */
+  /** Replaces an idempotent producer's batch whose messages were all duplicates. */
   repeated: 1006
 } as const

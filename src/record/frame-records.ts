@@ -1,19 +1,22 @@
-/** Puts a header before records that were written one behind the other. */
+/** Writes a batch header in front of records that are already encoded. */
 import { crc32c } from '../base/encoding/crc32c.ts'
 import { batchMagic, batchPrefixBytes } from './record-batch.ts'
 
 export interface BatchHeader {
   readonly lastOffsetDelta: number
   readonly count: number
-  /** Of the first record, and of the youngest if that is another one: milliseconds since 1970; -1: none. */
+  /** The timestamps of the first record and, if it differs, of the newest: milliseconds since 1970, or -1 for none. */
   readonly timestampMs: number
   readonly maxTimestampMs?: number
   readonly attributes?: number
-  /** Left out: it is nobody's. */
+  /** Left out for a batch without a producer id. */
   readonly producer?: { readonly id: number, readonly epoch: number, readonly baseSequence: number } | undefined
 }
 
-/** Writes the header of a batch whose records stand behind it, and its checksum. Offset and term are the leader's to write. @returns the batch */
+/**
+ * Writes the header and checksum of a batch whose records are already in place, and returns the batch. The leader
+ * stamps the offset and term later.
+ */
 export function writeHeader<Batch extends Uint8Array> (batch: Batch, header: BatchHeader): Batch {
   const { lastOffsetDelta, count, timestampMs, maxTimestampMs = timestampMs, attributes = 0, producer } = header
   const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
@@ -34,7 +37,8 @@ export function writeHeader<Batch extends Uint8Array> (batch: Batch, header: Bat
 }
 
 /**
- * Makes a batch of uncompressed records that stand in `bytes` from the end of a batch's header to `end`, all of the time `timestampMs`.
+ * Frames the uncompressed records in `bytes`, from the end of the batch header up to `end`. All of them have the
+ * timestamp `timestampMs`.
  * @returns the batch, a view of `bytes`
  */
 export function frameRecords (bytes: Uint8Array, end: number, count: number, timestampMs: number): Uint8Array {

@@ -1,10 +1,13 @@
 /**
- * Hidden batches: control batches in which brokers keep what is no message yet. Clients never get them.
+ * Hidden batches are control batches in which brokers store data that consumers must not see yet, such as pending
+ * messages. Clients never receive them.
  *
  * ```
- *  batch header 61 | length varint | attributes 0 | time 0 | offset varint | key length 4, version i16, type i16 | value length varint, value | headers 0
+ *  batch header 61 | length varint | attributes 0 | time 0 | offset varint
+ *  | key length 4, version i16, type i16 | value length varint, value | headers 0
  * ```
- * A batch has one record, at its last offset, however many offsets it covers: what Kafka's clients expect of control batches.
+ * However many offsets a batch covers, it has one record, at its last offset, as Kafka's clients expect of control
+ * batches.
  */
 import { ControlType } from './control-types.ts'
 import { type BatchHeader, writeHeader } from './frame-records.ts'
@@ -21,22 +24,25 @@ import {
 } from './record-batch.ts'
 import { varintLength, writeVarint } from './varint.ts'
 
-/** Room that {@link frameHidden} needs in front of the value: the header, and the record's fields before its value at their longest. */
+/**
+ * The space that {@link frameHidden} needs before the value: the batch header plus the maximum size of the record's
+ * leading fields.
+ */
 export const hiddenValueStart = batchHeaderBytes + 22
 const keyBytes = 4
 const attributes = 0x20
 
 export interface HiddenFrame {
   readonly type: number
-  /** That the batch covers: 1 or more. */
+  /** The number of offsets that the batch covers, 1 or more. */
   readonly offsets: number
   readonly timestampMs: number
-  /** Of a client whose batch this stands for; left out: nobody's. */
+  /** The producer of the client batch that this batch replaces, if any. */
   readonly producer?: BatchHeader['producer']
 }
 
 /**
- * Makes a batch around a value that stands in `bytes` from {@link hiddenValueStart} to `valueEnd`, where one more byte is free.
+ * Frames the value in `bytes` from {@link hiddenValueStart} to `valueEnd`. One more byte must be free at `valueEnd`.
  * @returns the batch, a view of `bytes`
  */
 export function frameHidden (
@@ -46,7 +52,7 @@ export function frameHidden (
 ): Uint8Array {
   const valueBytes = valueEnd - hiddenValueStart
   const delta = offsets - 1
-  // Attributes, time, key with its length, and no headers: a byte each but for the key.
+  // The attributes, the timestamp delta, the key length and the header count take one byte each.
   const recordBytes = 4 + keyBytes + varintLength(delta) + varintLength(valueBytes) + valueBytes
   const start = hiddenValueStart - varintLength(valueBytes) - keyBytes - 1 - varintLength(delta) - 2 -
     varintLength(recordBytes) - batchHeaderBytes
@@ -65,11 +71,11 @@ export function frameHidden (
 }
 
 /**
- * Returns what a client is given in place of hidden batches, so that it reads on behind them.
+ * Returns the batch that a client receives in place of hidden batches, so that its fetch position moves past them.
  *
- * @param offset     the first offset that the client asked for
- * @param endOffset  exclusive; at most 2^31 - 1 behind `offset`
- * @param term       of the last batch that it stands for: the client names it in its next fetch
+ * @param offset     the first offset that the client requested
+ * @param endOffset  exclusive, and at most 2^31 - 1 above `offset`
+ * @param term       the term of the last replaced batch, which the client sends in its next fetch
  */
 export function fillerBatch (offset: number, endOffset: number, term: number): Uint8Array {
   const batch = frameHidden(new Uint8Array(hiddenValueStart + 1), hiddenValueStart, {
@@ -81,7 +87,10 @@ export function fillerBatch (offset: number, endOffset: number, term: number): U
   return batch
 }
 
-/** Returns what is stored in place of an idempotent producer's batch whose messages were all there already: its next one follows the sequence of this one. */
+/**
+ * Returns the batch that is stored in place of an idempotent producer's batch whose messages were all duplicates. It
+ * keeps the sequence numbers, because the producer's next batch continues from them.
+ */
 export function repeatedBatch (batch: Uint8Array): Uint8Array {
   return frameHidden(new Uint8Array(hiddenValueStart + 1), hiddenValueStart, {
     type: ControlType.repeated,
@@ -91,24 +100,24 @@ export function repeatedBatch (batch: Uint8Array): Uint8Array {
   })
 }
 
-/** Where the value of a hidden batch begins that {@link hiddenTypeOf} was asked about last. */
+/** The start of the value in the batch that {@link hiddenTypeOf} examined last. */
 let valueStart = 0
 
-/** Returns which kind of hidden batch stands at `at`; -1 for other batches, and where no such record is. */
+/** Returns the control type of the hidden batch at `at`, or -1 if the batch is not hidden or has no control key. */
 export const hiddenTypeOf = (bytes: Uint8Array, at: number): number =>
   isHidden(bytes, at) ? controlTypeOf(bytes, at) : -1
 
-/** As {@link hiddenTypeOf}, also for what ends a transaction. */
+/** Like {@link hiddenTypeOf}, but also for transaction markers. */
 export function controlTypeOf (bytes: Uint8Array, at: number): number {
   if (!isControl(bytes, at)) return -1
-  // Length of the record, attributes, time, offset.
+  // Skips the record's length, attributes, timestamp delta and offset delta.
   let next = behindVarint(bytes, behindVarint(bytes, behindVarint(bytes, at + batchHeaderBytes) + 1))
   if (bytes[next++] !== 2 * keyBytes) return -1
   valueStart = behindVarint(bytes, next + keyBytes)
   return bytes[next + 2]! << 8 | bytes[next + 3]!
 }
 
-/** Returns where the value begins in the batch at `at`, a hidden one; it ends a byte before the batch. */
+/** Returns the start of the value in the hidden batch at `at`. The value ends one byte before the end of the batch. */
 export function hiddenValueAt (bytes: Uint8Array, at: number): number {
   return hiddenTypeOf(bytes, at) === -1 ? -1 : valueStart
 }

@@ -1,38 +1,42 @@
 /**
- * Kafka's RecordBatch, version 2: the unit of the log. It keeps the same bytes from socket to disk and back; the leader
- * only stamps `baseOffset` and `partitionLeaderEpoch`, which the checksum leaves out.
+ * Kafka's RecordBatch, version 2, which is the unit of the log. A batch keeps the same bytes from socket to disk and
+ * back. The leader only stamps `baseOffset` and `partitionLeaderEpoch`, which the checksum does not cover.
  *
  * ```
  *  0 baseOffset i64 | 8 batchLength i32 | 12 partitionLeaderEpoch i32 | 16 magic i8 | 17 crc u32 | 21 attributes i16
  * 23 lastOffsetDelta i32 | 27 baseTimestamp i64 | 35 maxTimestamp i64 | 43 producerId i64 | 51 producerEpoch i16
- * 53 baseSequence i32 | 57 recordCount i32 | 61 records …           batchLength counts from byte 12 on, the crc covers 21 on
+ * 53 baseSequence i32 | 57 recordCount i32 | 61 records …
  * ```
- * Everything here works on (bytes, position) and allocates nothing, except {@link validateBatch}, which needs one view for the
- * checksum. An int64 outside the safe integers reads as NaN, which no comparison lets pass.
+ * `batchLength` counts from byte 12, and the checksum covers the bytes from 21 on.
+ *
+ * The functions here take (bytes, position) and allocate nothing, except one view where they compute the checksum. An
+ * int64 outside the safe integers reads as NaN, which fails every comparison.
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
 
 export const batchHeaderBytes = 61
-/** Bytes before the part that `batchLength` counts. */
+/** The number of bytes before the part that `batchLength` counts. */
 export const batchPrefixBytes = 12
 export const batchMagic = 2
-/** Of a record with neither key, value nor headers: seven fields of a byte each. */
+/** The size of a record without key, value or headers: seven fields of one byte each. */
 export const recordBytesMin = 7
 
-/** Why a batch is refused; 0 is a good one. Small numbers, as one is returned per produced batch. */
+/**
+ * The reasons for rejecting a batch; 0 means valid. They are small integers, because every produced batch returns one.
+ */
 export const BatchFault = {
   none: 0,
-  /** Fewer bytes than a header. */
+  /** The input is shorter than a header. */
   short: 1,
   /** `batchLength` is less than a header, or more than the given bytes. */
   length: 2,
   magic: 3,
   /** The record count is below 1, not `lastOffsetDelta + 1`, or more than the bytes can hold. */
   count: 4,
-  /** A timestamp below -1 or outside the safe integers. */
+  /** A timestamp is below -1 or outside the safe integers. */
   timestamp: 5,
   crc: 6,
-  /** No byte at all, or further bytes behind the batch. */
+  /** The input is empty, or has more bytes after the batch. */
   notOne: 7
 } as const
 export type BatchFault = typeof BatchFault[keyof typeof BatchFault]
@@ -61,7 +65,9 @@ function setInt32 (bytes: Uint8Array, at: number, value: number): void {
 }
 
 export const baseOffsetOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at)
-/** The batch's whole size on disk and wire, its first 12 bytes included. May be anything when the bytes are not a batch. */
+/**
+ * Returns the batch's full size, including its first 12 bytes. The result is arbitrary if the bytes are not a batch.
+ */
 export const batchBytesOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 8) + batchPrefixBytes
 export const leaderEpochOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 12)
 export const magicOf = (bytes: Uint8Array, at: number): number => bytes[at + 16]!
@@ -69,49 +75,51 @@ export const crcOf = (bytes: Uint8Array, at: number): number => int32At(bytes, a
 export const attributesOf = (bytes: Uint8Array, at: number): number => int16At(bytes, at + 21)
 export const lastOffsetDeltaOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 23)
 export const baseTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 27)
-/** Milliseconds since 1970; -1: none. With the log-append-time bit it is the time of every record. */
+/** Returns milliseconds since 1970, or -1 for none. With the log-append-time bit, this is the time of every record. */
 export const maxTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 35)
-/** -1: not idempotent. */
+/** Returns -1 if the producer is not idempotent. */
 export const producerIdOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 43)
-/** The producer is idempotent: its id is not negative. */
+/** Whether the producer is idempotent, which means that its id is not negative. */
 export const hasProducer = (bytes: Uint8Array, at: number): boolean => bytes[at + 43]! < 0x80
 export const producerEpochOf = (bytes: Uint8Array, at: number): number => int16At(bytes, at + 51)
 export const baseSequenceOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 53)
 export const recordCountOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 57)
-/** The first offset after the batch. */
+/** Returns the first offset after the batch. */
 export const nextOffsetOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at) + int32At(bytes, at + 23) + 1
 
-/** Attribute bits 0-2: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
+/** Returns attribute bits 0-2: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
 export const codecOf = (bytes: Uint8Array, at: number): number => bytes[at + 22]! & 0x07
 export const isLogAppendTime = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x08) !== 0
 export const isTransactional = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x10) !== 0
 export const isControl = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x20) !== 0
-/** Only brokers read it: a control batch that ends no transaction. */
+/** Whether this is a control batch other than a transaction marker. Only brokers read such batches. */
 export const isHidden = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x30) === 0x20
-/** A client's, not compressed, and with the times that it gave. */
+/** Whether this is an uncompressed client batch with the producer's own timestamps. */
 export const isPlain = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x2f) === 0
 
-/** Writes the two fields that the leader owns; the checksum stays right. */
+/** Writes the two fields that the leader owns. The checksum stays valid. */
 export function stamp (bytes: Uint8Array, at: number, baseOffset: number, term: number): void {
   setInt32(bytes, at, Math.floor(baseOffset / twoTo32))
   setInt32(bytes, at + 4, baseOffset | 0)
   setInt32(bytes, at + 12, term)
 }
 
-/** Writes the time of the youngest record, and the checksum that goes with it. `bytes` end with the batch. */
+/** Writes the maximum timestamp and updates the checksum. `bytes` must end where the batch ends. */
 export function setMaxTimestamp (bytes: Uint8Array, at: number, timestamp: number): void {
   setInt32(bytes, at + 35, Math.floor(timestamp / twoTo32))
   setInt32(bytes, at + 39, timestamp | 0)
   setInt32(bytes, at + 17, crc32c(bytes.subarray(at + 21)))
 }
 
-/** Whether the int64 at `at` is -1 or above and a safe integer: nearly always its upper half says so. */
+/** Whether the int64 at `at` is a safe integer of at least -1. Its upper half nearly always decides. */
 function isTimestamp (bytes: Uint8Array, at: number): boolean {
   const high = int32At(bytes, at)
   return high >= 0 ? high < highMax : high === -1 && int32At(bytes, at + 4) === -1
 }
 
-/** Whether a whole, plausible header stands at `at`: all of {@link validateBatch} but the checksum and the exact end. */
+/**
+ * Validates the header at `at`. These are all checks of {@link validateBatch} except the checksum and the exact end.
+ */
 function headerFault (bytes: Uint8Array, at: number, end: number): BatchFault {
   if (end - at < batchHeaderBytes) return BatchFault.short
   if (magicOf(bytes, at) !== batchMagic) return BatchFault.magic
@@ -119,13 +127,13 @@ function headerFault (bytes: Uint8Array, at: number, end: number): BatchFault {
   if (size < batchHeaderBytes) return BatchFault.length
   const count = recordCountOf(bytes, at)
   if (count < 1 || count !== lastOffsetDeltaOf(bytes, at) + 1) return BatchFault.count
-  // What a compressed batch holds is known when it is opened.
+  // The record count of a compressed batch can be checked only after decompression.
   if (codecOf(bytes, at) === 0 && count * recordBytesMin > size - batchHeaderBytes) return BatchFault.count
   return isTimestamp(bytes, at + 27) && isTimestamp(bytes, at + 35) ? BatchFault.none : BatchFault.timestamp
 }
 
 /**
- * Says whether `bytes[at, end)` is exactly one sound batch, without opening its records.
+ * Checks that `bytes[at, end)` is exactly one valid batch, without parsing its records.
  *
  * Cost: one view and the checksum, about 0.2 ns a byte.
  */
@@ -139,8 +147,9 @@ export function validateBatch (bytes: Uint8Array, at: number, end: number): Batc
 }
 
 /**
- * As {@link validateBatch} for a batch in a log: it may be followed by others, and must begin at an offset that is expected.
- * A batch that compaction thinned out may count fewer records than offsets, so the counts are not compared.
+ * Like {@link validateBatch}, for a batch in a log: other batches may follow it, and its base offset must not be
+ * negative. The record count is not compared with the offset range, because a compacted batch may have fewer records
+ * than offsets.
  */
 export function validateStoredBatch (bytes: Uint8Array, at: number, end: number): BatchFault {
   if (end - at < batchHeaderBytes) return BatchFault.short

@@ -1,9 +1,9 @@
 /**
- * Where the parts of a record lie in its batch's payload, and batches from which some records were left out.
+ * Locates the fields of a record in its batch's payload, and builds batches from which some records are dropped.
  *
  * ```
  *  client's batch   0   1   2   3
- *  kept             0       3 (was 2)           the last record stands at the batch's last offset, as clients expect
+ *  kept             0           3 (was 2)     the last record takes the batch's last offset, as clients expect
  * ```
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
@@ -11,10 +11,10 @@ import { batchHeaderBytes, batchPrefixBytes, isTransactional, lastOffsetDeltaOf 
 import { RecordError } from './records.ts'
 import { varintLength, writeVarint } from './varint.ts'
 
-/** Behind the varint that {@link varint} read last; used at once. */
+/** The position after the varint that {@link varint} read last. Callers must use it before the next call. */
 export let next = 0
 
-/** Reads a varint of a sound record; {@link next} is behind it. */
+/** Reads a varint of a valid record, and sets {@link next} to the position after it. */
 export function varint (bytes: Uint8Array, at: number): number {
   const first = bytes[at]!
   if (first >= 0x80) return longVarint(bytes, at)
@@ -35,7 +35,7 @@ function longVarint (bytes: Uint8Array, at: number): number {
   return raw % 2 === 0 ? raw / 2 : -(raw + 1) / 2
 }
 
-/** Returns where the bytes end whose length stands at `at`. */
+/** Returns the end of the length-prefixed field at `at`. */
 function behindBytes (bytes: Uint8Array, at: number): number {
   const length = varint(bytes, at)
   return next + Math.max(0, length)
@@ -43,12 +43,12 @@ function behindBytes (bytes: Uint8Array, at: number): number {
 
 export class RecordParts {
   deltaAt = 0
-  /** Key and value stand here, each behind its length. */
+  /** The position of the key, which the value follows. Each is prefixed by its length. */
   keyAt = 0
   headersAt = 0
   end = 0
 
-  /** Finds the parts of the record at `at`. @returns its time after the batch's */
+  /** Locates the fields of the record at `at`, and returns its timestamp delta. */
   read (bytes: Uint8Array, at: number): number {
     const length = varint(bytes, at)
     this.end = next + length
@@ -66,10 +66,11 @@ export class RecordParts {
 const parts = new RecordParts()
 
 /**
- * Makes a batch of the records that are kept, uncompressed, behind the client's own header. It covers the offsets of all of them.
+ * Builds an uncompressed batch of the kept records, with the header of the client's batch. The result covers the same
+ * offsets as the client's batch.
  *
  * @param payload  the batch's records, uncompressed
- * @param kept     where each of them begins and ends in it: one or more
+ * @param kept     the start and end in `payload` of each kept record; there must be at least one
  */
 export function frameKept (
   batch: Uint8Array,
@@ -82,7 +83,7 @@ export function frameKept (
   const lastEnd = kept.at(-1)!
   let size = batchHeaderBytes
   for (let i = 0; i < kept.length; i += 2) size += kept[i + 1]! - kept[i]!
-  // The last record may get a longer offset, and with it a longer length.
+  // The last record may get a longer offset delta, and therefore a longer length prefix.
   const bytes = new Uint8Array(size + 10)
   bytes.set(batch.subarray(0, batchHeaderBytes))
   let at = batchHeaderBytes

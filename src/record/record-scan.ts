@@ -1,24 +1,29 @@
 /**
- * Walks the records of a batch without making an object of any: do they fill it, and between which times do they lie?
+ * Scans the records of a batch without allocating. It checks that they fill the batch exactly, and finds the range of
+ * their timestamps.
  *
  * ```
- *  length varint | attributes i8 | timestampDelta varlong | offsetDelta varint | key length varint, key | value length varint, value
+ *  length varint | attributes i8 | timestampDelta varlong | offsetDelta varint
+ *  | key length varint, key | value length varint, value
  *  | headers varint × (name length varint, name | value length varint, value)
  * ```
- * All varints are zigzag: odd ones are negative, and a length below 0 says null.
+ * All varints are zigzag-encoded, so odd raw values are negative. A negative length means null.
  */
 
 import { recordBytesMin } from './record-batch.ts'
 
-/** Of so many records one is looked into field by field, the first included: what writes one wrongly nearly always writes all so. */
+/**
+ * One record in this many is validated field by field, starting with the first. A client that encodes one record
+ * wrongly nearly always encodes all of them wrongly.
+ */
 const sampledOf = 64
-/** Of a record behind its length, as zigzag writes it: doubled. */
+/** The minimum value of a record's length prefix, doubled as in the zigzag encoding. */
 const lengthMin = 2 * (recordBytesMin - 1)
 
-/** Behind the varint that {@link varint} read last; used at once. */
+/** The position after the varint that {@link varint} read last. Callers must use it before the next call. */
 let next = 0
 
-/** Reads a varint of up to 10 bytes; bytes that are not there read as 0. */
+/** Reads a varint of up to 10 bytes. Bytes past the end of the input read as 0. */
 function varint (bytes: Uint8Array, at: number): number {
   let raw = 0
   let scale = 1
@@ -31,7 +36,7 @@ function varint (bytes: Uint8Array, at: number): number {
   return raw % 2 === 0 ? raw / 2 : -(raw + 1) / 2
 }
 
-/** Whether the fields of the record in `bytes[at, end)` end where it does. `at`: behind its length. */
+/** Whether the fields of a record fill `bytes[at, end)` exactly. `at` is the position after the length prefix. */
 function isSound (bytes: Uint8Array, at: number, end: number, count: number): boolean {
   at = behindVarint(bytes, at + 1)
   const offsetDelta = bytes[at]! < 0x80 ? (bytes[at]! >>> 1) ^ -(bytes[at]! & 1) : varint(bytes, at)
@@ -56,7 +61,7 @@ function behindVarint (bytes: Uint8Array, at: number): number {
   return next
 }
 
-/** Returns where the bytes end whose length stands at `at`. */
+/** Returns the end of the length-prefixed field at `at`. */
 function behindBytes (bytes: Uint8Array, at: number): number {
   const first = bytes[at]!
   if (first < 0x80) return at + 1 + ((first & 1) === 0 ? first >>> 1 : 0)
@@ -67,20 +72,20 @@ function behindBytes (bytes: Uint8Array, at: number): number {
 }
 
 export class RecordScan {
-  /** Milliseconds since 1970, of the records that have a time; Infinity and -1 when none has. */
+  /** The range of the records' timestamps in milliseconds since 1970; Infinity and -1 if no record has a timestamp. */
   oldest = Infinity
   youngest = -1
-  /** There are records without a time: theirs lies below 0. */
+  /** Whether any record has a negative timestamp, which means none. */
   hasUntimed = false
 
   /**
-   * Says whether `bytes` from `at` on to their end are `count` records, uncompressed, and notes their times. Of more than `readMax`
-   * only so many are looked at.
+   * Returns whether `bytes` from `at` to their end hold exactly `count` uncompressed records, and stores the range of
+   * their timestamps. At most `readMax` records are examined.
    *
-   * Cost: about 10 ns a record. The two varints that every record needs are read in place while they have at most two bytes:
-   * a call for each takes three times as long.
+   * Cost: about 10 ns a record. The two varints that every record needs are decoded inline if they have at most two
+   * bytes, because a call for each takes three times as long.
    *
-   * @param baseTimestamp  the batch's, to which the records' deltas are added
+   * @param baseTimestamp  the batch's base timestamp, to which the records' deltas are added
    */
   read (bytes: Uint8Array, at: number, count: number, baseTimestamp: number, readMax = count): boolean {
     const end = bytes.length
@@ -99,7 +104,7 @@ export class RecordScan {
         length = 2 * varint(bytes, at)
         at = next
       }
-      // Zigzag: twice the number of bytes, and odd when that is negative.
+      // `length` is still zigzag-encoded: twice the number of bytes, and odd if that is negative.
       if ((length & 1) !== 0 || !(length >= lengthMin && length <= 2 * (end - at))) return false
       const recordEnd = at + (length >>> 1)
       let delta = bytes[at + 1]!

@@ -1,6 +1,6 @@
 /**
- * The records inside an (uncompressed) batch: for tests, control batches and the few places that must open a batch. Off the
- * hot path: values are views, but every record is an object.
+ * Encodes and decodes the records of an uncompressed batch, for tests, control batches and the few places that must
+ * parse a batch. This is not for hot paths: values are views, but every record allocates an object.
  */
 import { writeHeader } from './frame-records.ts'
 import { batchHeaderBytes, stamp } from './record-batch.ts'
@@ -18,7 +18,7 @@ export interface Record {
   readonly headers: readonly RecordHeader[]
 }
 
-/** The records of a batch are cut short or lie about their lengths: the fault of whoever produced them. */
+/** The records of a batch are truncated or have wrong lengths. Their producer is at fault. */
 export class RecordError extends Error {
   override name = 'RecordError'
 }
@@ -39,7 +39,7 @@ class RecordReader {
     return this.#bytes.length - this.at
   }
 
-  /** A zigzag varint of up to 10 bytes; beyond the safe integers it is refused. */
+  /** Reads a zigzag varint of up to 10 bytes, and rejects a value outside the safe integers. */
   varint (): number {
     let value = 0
     let scale = 1
@@ -75,7 +75,7 @@ class RecordReader {
  *
  * @param payload  the bytes after the batch header, decompressed
  * @param count    the header's record count
- * @throws RecordError  the payload does not hold `count` sound records
+ * @throws RecordError  the payload does not hold `count` valid records
  */
 export function* readRecords (payload: Uint8Array, count: number): Generator<Record> {
   const reader = new RecordReader(payload, 0)
@@ -113,16 +113,16 @@ export interface BatchInput {
   readonly records: readonly RecordInput[]
   readonly baseOffset?: number
   readonly term?: number
-  /** Bits of the attributes field; the codec bits must stay 0 here. */
+  /** The attributes field. Its codec bits must be 0 for {@link buildBatch}, which does not compress. */
   readonly attributes?: number
-  /** Milliseconds since 1970 of the first record; default -1, none. */
+  /** The timestamp of the first record in milliseconds since 1970. The default is -1, which means none. */
   readonly timestamp?: number
   readonly producerId?: number
   readonly producerEpoch?: number
   readonly baseSequence?: number
 }
 
-/** Appends to a growing array of small pieces: plain and slow on purpose. */
+/** Collects output as an array of small pieces. It favours simplicity over speed. */
 class RecordWriter {
   readonly pieces: Uint8Array[] = []
   size = 0
@@ -151,7 +151,7 @@ class RecordWriter {
   }
 }
 
-/** Returns the records as they stand after a batch header, uncompressed. */
+/** Encodes records as they follow a batch header, uncompressed. */
 export function encodeRecords (records: readonly RecordInput[]): Uint8Array<ArrayBuffer> {
   const all = new RecordWriter()
   records.forEach((record, offsetDelta) => {

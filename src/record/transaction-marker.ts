@@ -1,5 +1,6 @@
 /**
- * Markers: the control batches that end a transaction in a partition. Clients know them, too: they go by the record's key.
+ * Transaction markers are the control batches that end a transaction in a partition. Clients receive them too, and read
+ * the outcome from the record's key.
  *
  * ```
  *  batch header 61, attributes 0x30, base sequence -1
@@ -7,8 +8,8 @@
  *  65 key length 4 | version i16 = 0 | 68 type i16: 0 abort, 1 commit
  *  70 value length 14 | version i16 = 0 | 73 coordinator's term i32 | 77 number i64 | 85 headers 0
  * ```
- * Kafka's value ends before the number, which counts the transactions of a transactional id: by it a marker that comes late, or twice, is
- * told from that of the transaction that is open now.
+ * Kafka's value ends before the number, which counts the transactions of a transactional id. The number lets a
+ * partition tell a late or duplicate marker from the marker of the currently open transaction.
  */
 import { ControlType } from './control-types.ts'
 import { writeHeader } from './frame-records.ts'
@@ -19,20 +20,20 @@ const typeAt = 68
 const termAt = 73
 const numberAt = 77
 const bytes = 86
-/** Lengths as varints: twice the number. */
+/** The record's fixed bytes. The lengths are zigzag varints, and therefore doubled. */
 const record = { start: 61, fields: [2 * 24, 0, 0, 0, 2 * 4, 0, 0, 0, 0, 2 * 14] }
 
 export interface Marker {
   readonly producerId: number
-  /** Batches of an earlier one are late from here on. */
+  /** The producer epoch. The marker fences batches with an earlier epoch. */
   readonly epoch: number
-  /** Of the transaction, among those of its transactional id. */
+  /** The number of the transaction among those of its transactional id. */
   readonly number: number
   readonly isCommit: boolean
   readonly coordinatorTerm: number
 }
 
-/** @param timestampMs  the leader's clock */
+/** @param timestampMs  the leader's wall-clock time */
 export function markerBatch (
   { producerId, epoch, number, isCommit, coordinatorTerm }: Marker,
   timestampMs: number
@@ -54,7 +55,7 @@ export function markerBatch (
 
 export const isMarker = (batch: Uint8Array, at: number): boolean => isControl(batch, at) && isTransactional(batch, at)
 
-/** @param batch  {@link isMarker} says that it is one */
+/** @param batch  a batch for which {@link isMarker} is true */
 export function markerOf (batch: Uint8Array): Marker {
   const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
   return {

@@ -1,6 +1,6 @@
 /**
- * Puts values into one batch as they come, each in a record that has nothing else: what {@link buildBatch} makes of them, without an object
- * or an array for each. Its memory is used again for the next batch.
+ * Builds a batch incrementally from values, each in a record without key or headers. The result equals that of
+ * {@link buildBatch}, but no object or array is allocated per record, and the buffer is reused for the next batch.
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
 import { batchHeaderBytes, batchPrefixBytes } from './record-batch.ts'
@@ -9,9 +9,9 @@ import { varintLength, writeVarint } from './varint.ts'
 
 const emptyBatch = frameBatch({ records: [] }, new Uint8Array(0))
 const bytesMin = 4096
-/** Memory for larger batches is given back. */
+/** A buffer larger than this is released after its batch. */
 const bytesKeptMax = 64 * 1024
-/** A record besides its value: five fields of one byte, and three numbers of at most five. */
+/** The maximum overhead of a record: five fields of one byte, and three varints of at most five. */
 const recordBytesMax = 20
 
 export class ValueBatch {
@@ -20,7 +20,7 @@ export class ValueBatch {
   #end = batchHeaderBytes
   #count = 0
 
-  /** Of the batch so far. */
+  /** The size of the batch so far. */
   get bytes (): number {
     return this.#end
   }
@@ -28,7 +28,7 @@ export class ValueBatch {
   add (value: Uint8Array): void {
     this.#ensureCapacity(recordBytesMax + value.length)
     const delta = this.#count++
-    // Attributes, the time after the batch's, no key, no headers: a byte each.
+    // The attributes, the timestamp delta, the null key and the header count take one byte each.
     this.#varint(4 + varintLength(delta) + varintLength(value.length) + value.length)
     this.#bytes[this.#end++] = 0
     this.#bytes[this.#end++] = 0
@@ -40,7 +40,7 @@ export class ValueBatch {
     this.#bytes[this.#end++] = 0
   }
 
-  /** Returns the whole batch, and begins the next one with the first value that is added: until then these bytes are valid. */
+  /** Returns the finished batch. Its bytes are valid until the next call of `add`, which starts a new batch. */
   finish (): Uint8Array {
     const batch = this.#bytes.subarray(0, this.#end)
     const view = this.#view
@@ -53,7 +53,7 @@ export class ValueBatch {
     return batch
   }
 
-  /** Forgets what was added. */
+  /** Discards the values that were added. */
   clear (): void {
     if (this.#bytes.length > bytesKeptMax) this.#use(new Uint8Array(bytesMin))
     this.#end = batchHeaderBytes

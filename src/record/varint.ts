@@ -1,4 +1,4 @@
-/** Zigzag varints as records have them, for numbers of less than 31 bits. */
+/** The zigzag varints of records, for numbers of fewer than 31 bits. */
 const zigzag = (value: number): number => ((value << 1) ^ (value >> 31)) >>> 0
 
 export function varintLength (value: number): number {
@@ -6,7 +6,7 @@ export function varintLength (value: number): number {
   return bits < 0x80 ? 1 : bits < 0x4000 ? 2 : bits < 0x200000 ? 3 : bits < 0x10000000 ? 4 : 5
 }
 
-/** @returns where it ends */
+/** Writes a varint at `start`, and returns the position after it. */
 export function writeVarint (value: number, bytes: Uint8Array, start: number): number {
   let at = start
   let rest = zigzag(value)

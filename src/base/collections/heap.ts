@@ -3,9 +3,9 @@ import { placesInOrder } from './index-heap.ts'
 
 export interface HeapItem {
   readonly id: number
-  /** Changes only while the item is in no heap. */
+  /** The rank may change only while the item is not in a heap. */
   rank: number
-  /** All items of a heap have one, or none has. */
+  /** Either all items of a heap have a subrank, or none has. */
   readonly subrank?: number
   /** The heap keeps the item's position here. An item without this field can be removed only while it is the first. */
   place?: number
@@ -15,7 +15,7 @@ export const isBefore = (a: HeapItem, b: HeapItem): boolean =>
   a.rank !== b.rank ? a.rank < b.rank : a.subrank !== b.subrank ? a.subrank! < b.subrank! : a.id < b.id
 
 export class Heap<Item extends HeapItem> {
-  /** The children of the item at i are at 2i + 1 and 2i + 2, and none of them is before it. */
+  /** The children of the item at i are at 2i + 1 and 2i + 2, and never sort before their parent. */
   readonly #items: Item[] = []
 
   get count (): number {
@@ -25,7 +25,7 @@ export class Heap<Item extends HeapItem> {
     return this.#items[0]
   }
 
-  /** All items in order. They stay in the heap, which must not change meanwhile. */
+  /** Yields all items in order without removing them. The heap must not change during the iteration. */
   *inOrder (): Generator<Item> {
     const items = this.#items
     for (const place of placesInOrder(items.length, (a, b) => isBefore(items[a]!, items[b]!))) yield items[place]!

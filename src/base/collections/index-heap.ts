@@ -1,4 +1,4 @@
-/** A binary heap of indexes into the owner's columns. It is stored in typed arrays, so an entry is no object. */
+/** A binary heap of indexes into the owner's columns. It uses typed arrays, so an entry allocates no object. */
 
 /** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
@@ -27,13 +27,13 @@ export class IndexHeap {
   readonly #isBefore: IndexOrder
   readonly #places: Places | undefined
   readonly #shrinkAbove: number
-  /** The children of the index at i are at 2i + 1 and 2i + 2, and none of them is before it. */
+  /** The children of the index at i are at 2i + 1 and 2i + 2, and never sort before their parent. */
   #indexes = noIndexes
   #count = 0
 
   /**
-   * @param places       without them, only the first index can be removed
-   * @param shrinkAbove  a larger capacity is halved when the heap is nearly empty
+   * @param places       without this table, only the first index can be removed
+   * @param shrinkAbove  a capacity above this is halved when the heap is nearly empty
    */
   constructor (isBefore: IndexOrder, places?: Places, shrinkAbove = sizeMin) {
     this.#isBefore = isBefore
@@ -44,7 +44,7 @@ export class IndexHeap {
   get count (): number {
     return this.#count
   }
-  /** -1 if the heap is empty. */
+  /** The first index, or -1 if the heap is empty. */
   get first (): number {
     return this.#count === 0 ? -1 : this.#indexes[0]!
   }
@@ -54,7 +54,7 @@ export class IndexHeap {
     return this.#indexes.subarray(0, Math.min(count, this.#count))
   }
 
-  /** All indexes in order. They stay in the heap, which must not change meanwhile. */
+  /** Yields all indexes in order without removing them. The heap must not change during the iteration. */
   *inOrder (): Generator<number> {
     for (const place of placesInOrder(this.#count, (a, b) => this.#isBefore(this.#indexes[a]!, this.#indexes[b]!))) {
       yield this.#indexes[place]!
@@ -68,7 +68,7 @@ export class IndexHeap {
     this.#up(index, this.#count++)
   }
 
-  /** The index is in this heap; its columns may have changed since it was added. */
+  /** Removes an index, which must be in this heap. Its columns may have changed since it was added. */
   remove (index: number): void {
     const last = this.#indexes[--this.#count]!
     const { length } = this.#indexes
@@ -79,7 +79,7 @@ export class IndexHeap {
     else this.#down(last, place)
   }
 
-  /** The owner has moved the columns of an entry to another index. */
+  /** Renumbers an entry after the owner has moved its columns to another index. */
   replace (from: number, to: number): void {
     this.#put(to, this.#places!.of[from]!)
   }

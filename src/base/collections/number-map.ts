@@ -1,15 +1,16 @@
 /**
- * A map by whole numbers, for entries that come and go all the time. A Map makes a new table every few entries, and each old one refers to the next:
- * once one of them has left the nursery, the garbage in all later ones stays until the whole heap is collected.
+ * A hash map with integer keys, for entries that are added and deleted constantly. Under such churn V8's Map allocates
+ * a new table every few entries, and each old table points to its successor. Once one table is promoted out of the
+ * young generation, it keeps the garbage in all later ones alive until the next full collection.
  */
 const sizeMin = 8
-/** A smaller table is kept as it is. */
+/** A table of at most this size never shrinks. */
 const shrinkAbove = 1024
 
 export class NumberMap<Value> {
-  /** Open addressing: an entry stands at the place of its hash, or at the next one that was free. */
+  /** Open addressing with linear probing: an entry is in the slot of its hash, or in the next slot that was free. */
   #keys = new Float64Array(sizeMin)
-  /** Undefined: the place is free. */
+  /** An undefined value marks a free slot. */
   #values: Array<Value | undefined> = newValues(sizeMin)
   #count = 0
 
@@ -29,14 +30,14 @@ export class NumberMap<Value> {
     if (isNew && ++this.#count > this.#values.length / 2) this.#resize(2 * this.#values.length)
   }
 
-  /** @returns whether it was there */
+  /** @returns whether the key was present */
   delete (key: number): boolean {
     const keys = this.#keys
     const values = this.#values
     const mask = values.length - 1
     let gap = this.#placeOf(key)
     if (values[gap] === undefined) return false
-    // What follows moves up, unless it would come before the place where searches for it begin.
+    // Backward-shift deletion: later entries move into the gap, unless that would put them before their home slot.
     for (let at = (gap + 1) & mask; values[at] !== undefined; at = (at + 1) & mask) {
       if (((at - hash(keys[at]!, mask)) & mask) < ((at - gap) & mask)) continue
       keys[gap] = keys[at]!
@@ -54,12 +55,12 @@ export class NumberMap<Value> {
     this.#count = 0
   }
 
-  /** In no order. */
+  /** Returns the values in no particular order. */
   values (): Value[] {
     return this.#values.filter(value => value !== undefined)
   }
 
-  /** Returns where the key is, or would be. */
+  /** Returns the slot that holds the key, or the free slot where it would be inserted. */
   #placeOf (key: number): number {
     const keys = this.#keys
     const values = this.#values
@@ -85,7 +86,7 @@ export class NumberMap<Value> {
 
 const newValues = (size: number): undefined[] => new Array<undefined>(size).fill(undefined)
 
-/** Numbers in a row come to lie apart, so that no long run of places is taken. */
+/** Fibonacci hashing spreads consecutive keys apart, which avoids long runs of occupied slots. */
 function hash (key: number, mask: number): number {
   return Math.imul(key ^ key / 2 ** 32, 0x9e3779b1) >>> Math.clz32(mask)
 }

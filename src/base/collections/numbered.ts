@@ -1,4 +1,7 @@
-/** Objects that typed arrays refer to by number. Memory follows the objects that exist, whatever their numbers are. */
+/**
+ * Assigns numbers to objects, so that typed arrays can refer to them. Memory use depends on the count of existing
+ * objects, not on the size of their numbers.
+ */
 import { NumberMap } from './number-map.ts'
 
 const numbersMax = 2 ** 30

@@ -1,4 +1,4 @@
-/** The settings of the command line's client commands: from a file (`client.json`), with flags above it. */
+/** The settings of the client commands. They come from a file (`client.json`), and flags override them. */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { brokerVariable, unknownVariables } from './config.ts'
 import {
@@ -63,7 +63,7 @@ export const clientSettings = {
 
 export type ClientConfig = Values<typeof clientSettings>
 
-/** Flags that are not called as their setting. */
+/** The flags whose names differ from those of their settings. */
 const flagNames: Readonly<Record<string, string>> = { brokerAddrs: 'broker', timeoutMs: 'timeout', logFile: 'log' }
 
 type ClientFlags = Partial<Record<keyof typeof clientSettings, unknown>>
@@ -71,12 +71,15 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export interface LoadedClientConfig {
   readonly config: ClientConfig
-  /** Settings that were given, by name, with where from. */
+  /** The source of each setting that was given, by setting name. */
   readonly given: ReadonlyMap<string, string>
   readonly warnings: readonly string[]
 }
 
-/** Returns the client's settings, see {@link loadClient}. @throws ConfigError */
+/**
+ * Returns the client's settings; see {@link loadClient}.
+ * @throws ConfigError
+ */
 export const loadClientConfig = (
   flags: ClientFlags,
   file: ConfigFile | undefined,
@@ -84,7 +87,9 @@ export const loadClientConfig = (
 ): ClientConfig => loadClient(flags, file, environment).config
 
 /**
- * Reads the client's settings: flags (by setting name, undefined where not given) above the environment above the file above the defaults.
+ * Reads the client's settings. Precedence: flag, environment, file, default.
+ *
+ * @param flags  the values by setting name; undefined for a flag that was not given
  * @throws ConfigError
  */
 export function loadClient (

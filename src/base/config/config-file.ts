@@ -1,15 +1,15 @@
-/** Reads configuration files: YAML, of which JSON is a part. The one home of yaml. */
+/** Reads configuration files in YAML, which includes JSON. No other module uses the yaml package. */
 import { createRequire } from 'node:module'
 import type { Document, LineCounter, YAMLError } from 'yaml'
 import { suggestion } from '../text/nearest.ts'
 import { ConfigError, type Given, type Setting } from './setting.ts'
 
-/** Loaded by the first file that is read: a broker that is set up by flags does not pay for it. */
+/** The package is loaded with the first file, so a broker that is configured by flags does not pay for it. */
 const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
 
 export interface ConfigFile {
   readonly text: string
-  /** What to call the file in messages. */
+  /** The name of the file in error messages. */
   readonly name: string
 }
 
@@ -23,22 +23,24 @@ interface ParsedFile {
 interface Entry {
   readonly key: string
   readonly value: unknown
-  /** The value before it was taken for a number or anything else; undefined for a list. */
+  /** The value's source text, before YAML converted it to a number or another type; undefined for a list. */
   readonly written: string | undefined
-  /** `FILE:LINE` */
+  /** The location, as `FILE:LINE`. */
   readonly place: string
 }
 
-/** Syntax errors that are listed: one mistake can cause many. */
+/** The maximum number of syntax errors that are reported, because one mistake can cause many. */
 const errorsMax = 10
-/** No known key has so many parts; a section can contain itself. */
+/**
+ * Limits the nesting depth, because a section can contain itself through an alias. No known key has this many parts.
+ */
 const partsMax = 5
 
 /**
- * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two values, and one to
- * `warnings` for each without a value: that setting keeps its default.
+ * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two
+ * different values. Appends a line to `warnings` for each key without a value; that setting keeps its default.
  *
- * @throws ConfigError when the text is no YAML
+ * @throws ConfigError  the text is not valid YAML
  */
 export function readConfigFile (
   file: ConfigFile,
@@ -81,7 +83,7 @@ export function readConfigFile (
   return given
 }
 
-/** Whether the file is meant for the client (seen by its keys), not for a broker. */
+/** Whether the file's keys show that it configures a client rather than a broker. */
 export function isClientFile (file: ConfigFile): boolean {
   const { tree } = parseFile(file)
   return ['broker_addrs', 'command', 'log_file', 'timeout'].some(key => key in tree)
@@ -118,7 +120,10 @@ function parseFile (file: ConfigFile): ParsedFile {
   return { name, tree: tree!, document, lines }
 }
 
-/** Turns what is no YAML and surely none of the content into comments, so that lines keep their numbers: the fences of a Markdown text, and in JSON lines that begin with two slashes. */
+/**
+ * Replaces Markdown code fences, and `//` comment lines in JSON, by YAML comments. The lines are not removed, so that
+ * line numbers in errors stay correct.
+ */
 function withComments (text: string): string {
   const unfenced = text.replaceAll(/^```.*$/gm, '#')
   const json = unfenced.replaceAll(/^[ \t]*\/\/.*$/gm, '#')
@@ -127,13 +132,13 @@ function withComments (text: string): string {
 
 const isJson = (text: string): boolean => /^(?:\s|#.*\n)*\{/.test(text)
 
-/** What often makes a file unreadable, and cannot be seen. */
+/** Common causes of syntax errors that are invisible in an editor. */
 const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words: string]> = [
   [/[\u00a0\u2007\u202f]/, 'the file holds non-breaking spaces, which look like spaces and are none'],
   [{ test: text => !isJson(text) && /^ *\t[ \t]*[^\s#]/m.test(text) }, 'a line is indented with a tab: use spaces']
 ]
 
-/** In our words where the usual causes are known. */
+/** Returns the parser's message, or a clearer one for errors whose usual cause is known. */
 function reasonOf ({ code, message }: YAMLError): string {
   switch (code) {
     case 'BAD_DQ_ESCAPE':
@@ -148,10 +153,10 @@ function reasonOf ({ code, message }: YAMLError): string {
 }
 
 /**
- * `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}` both give `raft.rtt_millisecond`. A known key ends the descent; an empty
- * section says nothing.
+ * Yields the entries of a tree with dotted keys: `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}`
+ * both give `raft.rtt_millisecond`. The descent stops at a known key, and an empty section is skipped.
  *
- * @param node  what `tree` was made of: it knows the lines
+ * @param node  the YAML node that `tree` was made from, which has the source positions
  */
 function* entriesOf (
   file: ParsedFile,

@@ -1,6 +1,6 @@
 /**
- * The one list of broker settings: each with its key (file), flag, environment variable, default, allowed values and meaning.
- * Precedence: flag, environment, file, default.
+ * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
+ * description. Precedence: flag, environment, file, default.
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { suggestion } from '../text/nearest.ts'
@@ -33,7 +33,7 @@ import {
 
 export { ConfigError }
 
-/** A request goes to another thread in one message, which may have 128 MiB with what it says besides. */
+/** A request is passed to another thread in one message, which is limited to 128 MiB including its envelope. */
 const requestBytesMax = 127 * 1024 * 1024
 
 const never = (instead: string): { unused: Unused } => ({ unused: { until: 'never', instead } })
@@ -399,14 +399,14 @@ export const settings = {
 } as const satisfies Record<string, Setting>
 
 export type SettingName = keyof typeof settings
-/** Checked values by name: durations in ms, sizes in bytes, -1 where a limit is off. @internal */
+/** The validated settings by name. Durations are in milliseconds, sizes in bytes, and -1 means no limit. @internal */
 export type BrokerConfig = Values<typeof settings>
 
 export const settingNames = Object.keys(settings) as readonly SettingName[]
 export const settingFlag = (name: SettingName): string => '--' + settings[name].key.replaceAll(/[._]/g, '-')
 export const settingVariable = (name: SettingName): string =>
   'RINGMQ_' + settings[name].key.replaceAll('.', '_').toUpperCase()
-/** Names the brokers that client commands ask first. */
+/** The environment variable that lists the bootstrap brokers of client commands. */
 export const brokerVariable = 'RINGMQ_BROKER'
 const nameByVariable = new Map(settingNames.map(name => [settingVariable(name), name]))
 
@@ -419,13 +419,16 @@ export interface ConfigSources {
 
 export interface LoadedConfig {
   readonly config: BrokerConfig
-  /** Settings that were given and not left at their default, with where from. */
+  /** The source of each setting that was given explicitly. */
   readonly given: ReadonlyMap<SettingName, string>
-  /** Lines about what is allowed and probably not meant. */
+  /** Warnings about values that are allowed but probably not intended. */
   readonly warnings: readonly string[]
 }
 
-/** Returns the settings that the sources give together. @throws ConfigError naming each wrong key, its value and what is allowed */
+/**
+ * Merges and validates the settings of all sources.
+ * @throws ConfigError  names each invalid key, its value and the allowed values
+ */
 export function loadConfig (sources: ConfigSources): LoadedConfig {
   const problems: string[] = []
   const warnings: string[] = []
@@ -457,8 +460,8 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
 }
 
 /**
- * Returns a whole configuration from some values by name, the rest at their defaults: for a broker inside another program.
- * A number counts in the unit that its name ends with, so a configuration that was checked before passes unchanged.
+ * Returns a complete configuration for an embedded broker, with defaults for the options that are left out. A number is
+ * in the unit that the option's name ends with, so a validated configuration passes through unchanged.
  *
  * @throws ConfigError
  */
@@ -474,7 +477,7 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
   return check(given, problems)
 }
 
-/** Returns a line for each setting that was given and is not used. */
+/** Returns a warning for each setting that was given but has no effect. */
 function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   return [...given].flatMap(([name, from]) => {
     const { key, unused }: Setting = settings[name]
@@ -484,7 +487,7 @@ function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   })
 }
 
-/** Returns a line for each option of an embedded broker that is not used, or was probably meant otherwise. */
+/** Returns a warning for each option of an embedded broker that has no effect or a suspicious value. */
 export function optionWarnings (options: object): string[] {
   const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
   const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
@@ -498,7 +501,7 @@ const withUnit = (value: unknown, unit: string | undefined): unknown =>
 function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerConfig {
   const config = checkValues(settings, given, problems)
   const { raftHeartbeatRtt: heartbeat, raftElectionRtt: election } = config
-  // What is wrong by itself has no value here.
+  // A setting that failed its own validation is undefined here, so these checks do not report it again.
   if (election <= heartbeat) {
     problems.push(
       `raft.election_rtt: ${election} is not allowed; allowed: more than raft.heartbeat_rtt, which is ${heartbeat}`
@@ -529,7 +532,7 @@ function checkDiscovery (
   }
 }
 
-/** What Kubernetes sets in every container for a service of this name: no settings of ours. */
+/** Matches the variables that Kubernetes sets in every container for a service named ringmq. They are not settings. */
 const serviceVariable = /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*)(=|$)/
 
 function readEnvironment (environment: Readonly<Record<string, string | undefined>>, given: Map<string, Given>): void {
@@ -541,7 +544,7 @@ function readEnvironment (environment: Readonly<Record<string, string | undefine
   }
 }
 
-/** Returns a line for each variable that begins with `RINGMQ_` and that neither a broker nor a client command reads. */
+/** Returns a warning for each `RINGMQ_` variable that neither a broker nor a client command reads. */
 export function unknownVariables (environment: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(environment)
     .filter(([variable, value]) =>

@@ -1,4 +1,4 @@
-/** Paths that begin with `~`. A shell expands it, but not in a configuration file, a variable or `--flag=~/path`. */
+/** Expands a leading `~` in paths. A shell does not do so in a configuration file, a variable or `--flag=~/path`. */
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'

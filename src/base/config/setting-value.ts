@@ -1,16 +1,16 @@
-/** Reads the values of Kafka's settings as Kafka does (ConfigDef.parseType). */
+/** Parses the values of Kafka's settings as Kafka does (ConfigDef.parseType). */
 
 export type ValueType = 'boolean' | 'string' | 'int' | 'long' | 'double' | 'list'
 
 /** The type of a setting, and which of its values are allowed. */
 export interface ValueRange {
   readonly type: ValueType
-  /** Smallest and largest number, both inclusive. Default: what 32 or 64 bits can hold. */
+  /** The smallest and largest number, both inclusive. The default is the range of a 32-bit or 64-bit integer. */
   readonly min?: number
   readonly max?: number
-  /** The only texts, or elements of a list. */
+  /** The allowed values of a string, or the allowed elements of a list. */
   readonly values?: readonly string[]
-  /** What a list's elements look like, and its name in words. */
+  /** The pattern of a list's elements, and its description for error messages. */
   readonly element?: { readonly shape: RegExp, readonly words: string }
 }
 

@@ -1,4 +1,4 @@
-/** What a setting is and which kinds of values there are. The one home of valibot: how values are checked is nobody else's business. */
+/** Defines settings and the kinds of values that they take. No other module validates values or uses valibot. */
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress } from '../address.ts'
 import { expandHome, homeWarning } from './home-path.ts'
@@ -11,44 +11,47 @@ import {
   type SizeUnit
 } from '../text/units.ts'
 
-/** A kind of value: how it is checked and, in words, what is allowed. */
+/** A kind of value: its schema, and a description of the allowed values. */
 export interface Kind<T> {
   readonly schema: v.GenericSchema<unknown, T>
   readonly allowed: string
-  /** What a number alone counts in inside a program, where the setting's name says it; in a file it may be another unit. */
+  /**
+   * The unit of a plain number in the options of an embedded broker, whose names end with that unit. In a file, a plain
+   * number may have another unit.
+   */
   readonly unit?: 'ms' | 'B'
-  /** The value of a file is taken as it is written, even if it looks like a number: `1.10`, `001`. */
+  /** Set if a value in a file is taken verbatim even when it looks like a number, such as `1.10` or `001`. */
   readonly isText?: true
   readonly isPath?: true
 }
 
 export interface Setting<T = unknown> extends Kind<T> {
   readonly key: string
-  /** As a user would write it. */
+  /** The default, as a user would write it. */
   readonly fallback: string | number | boolean
   readonly meaning: string
-  /** Files may call it so, too. */
+  /** An alternative key that files may use. */
   readonly alias?: string
-  /** Set if the value is checked and not used. */
+  /** Set if the value is validated but has no effect. */
   readonly unused?: Unused
 }
 
-/** Existing configuration files have the setting, and RingMQ does not need it, or not yet. */
+/** Describes a setting that existing configuration files contain, but that RingMQ does not need, or not yet. */
 export interface Unused {
   readonly until: 'later' | 'never'
-  /** What the broker does instead: the end of a sentence. */
+  /** The end of a sentence that says what the broker does instead. */
   readonly instead: string
 }
-/** For a user who sets it. */
+/** Returns the explanation for a user of a setting that has no effect. */
 export const withoutEffect = ({ until, instead }: Unused): string =>
   `has no effect${until === 'later' ? ' yet' : ''}: ${instead}`
 
-/** Brings a value into the form that `schema` checks. */
+/** Returns a schema that normalizes a value with `prepare` before `schema` validates it. */
 const prepared = <T>(
   prepare: (value: unknown) => unknown,
   schema: v.GenericSchema<unknown, T>
 ): v.GenericSchema<unknown, T> =>
-  // An object is none of our values, and may not even be readable as text.
+  // Objects skip `prepare`: they are never scalar values, and converting one to a string may throw.
   v.pipe(v.unknown(), v.transform(value => typeof value === 'object' ? value : prepare(value)), schema)
 const wholeNumber = (min: number, max: number): v.GenericSchema<unknown, number> =>
   v.pipe(v.number() as v.GenericSchema<unknown, number>, v.integer(), v.minValue(min), v.maxValue(max))
@@ -124,13 +127,16 @@ export const oneOf = <const T extends string>(...values: readonly T[]): Kind<T> 
     (values as readonly string[]).includes('') ? ', or empty' : ''
   }`
 })
-/** In one spelling, `http://` taken away; what is no address stays as it is, for {@link addressShape} to refuse. */
+/**
+ * Returns an address in its canonical form, without `http://`. An invalid address is returned unchanged, so that
+ * {@link addressShape} rejects it.
+ */
 const canonical = (text: string): string => {
   const address = parseAddress(text.replace(/^http:\/\/(.*?)\/?$/i, '$1'))
   return address === undefined ? text : formatAddress(address)
 }
 const addressShape = v.check((text: string) => parseAddress(text) !== undefined)
-/** An address without port. Brackets around an IPv6 address are removed. `empty` is what an empty value stands for. */
+/** A host without a port. Brackets around an IPv6 address are removed, and an empty value becomes `empty`. */
 const host = (isAllowed: (host: string) => boolean, allowed: string, empty = ''): Kind<string> => ({
   schema: prepared(
     value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
@@ -148,7 +154,7 @@ export const advertisedHost = host(
   text => text === '' || (isHost(text) && !isWildcard(text)),
   `${reachable}, without port (advertised_port has it) and without PLAINTEXT://, or empty`
 )
-/** Empty, or an address that others can connect to. */
+/** An address that other brokers can connect to, or empty. */
 export const advertisedAddress: Kind<string> = {
   schema: prepared(
     value => typeof value === 'string' ? canonical(value.trim()) : value,
@@ -159,7 +165,7 @@ export const advertisedAddress: Kind<string> = {
   ),
   allowed: `HOST:PORT with ${reachable}, or empty`
 }
-/** Empty, or one address. */
+/** A single address, or empty. */
 export const address: Kind<string> = {
   schema: prepared(
     value => typeof value === 'string' ? canonical(value.trim()) : value,
@@ -183,7 +189,7 @@ export const endpoints: Kind<readonly string[]> = {
   ),
   allowed: 'a list of HOST:PORT (IPv6 addresses in brackets, no TLS), or one text with commas'
 }
-/** Addresses that may lack their port. */
+/** A list of addresses whose ports are optional. */
 export const brokers: Kind<readonly string[]> = {
   schema: prepared(
     value => typeof value === 'string' ? value.split(',').map(part => part.trim()).filter(part => part !== '') : value,
@@ -211,23 +217,23 @@ export const setting = <T>(
   more: Pick<Setting, 'alias' | 'unused'> = {}
 ): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
-/** Checked values by setting name. */
+/** The validated values by setting name. */
 export type Values<Settings extends Record<string, Setting>> = {
   readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer T> ? T : never
 }
 
 export interface Given {
   readonly value: unknown
-  /** For messages: a file's name, a flag, a variable. */
+  /** The source of the value, for error messages: a file name, a flag or a variable. */
   readonly from: string
   /** The flag, variable or option that the user typed, if it was not the setting's key. */
   readonly typed?: string
 }
 
-/** A setting is wrong: the message has a line for each problem. */
+/** The configuration is invalid. The message has one line for each problem. */
 export class ConfigError extends Error {
   override name = 'ConfigError'
-  /** What is wrong, and what is allowed. */
+  /** Each entry names an invalid setting and its allowed values. */
   readonly problems: readonly string[]
   constructor (problems: readonly string[]) {
     super(problems.join('\n'))
@@ -235,17 +241,20 @@ export class ConfigError extends Error {
   }
 }
 
-/** For `"C:\temp"`: the tab in it looks like what was typed. */
+/**
+ * Returns a hint for values such as `"C:\temp"`. The `\t` is parsed as a tab, but the error prints it just as the user
+ * typed it.
+ */
 const hintOn = (value: unknown): string =>
   typeof value === 'string' && /\p{Cc}/u.test(value)
     ? '; \\t, \\n and the like have a meaning in double quotes: write a Windows path in single quotes, or with /'
     : ''
 
 const secondMs = 1000
-/** A number without a unit below this was hardly meant in milliseconds where seconds are usual. */
+/** For a setting that usually takes seconds, a plain number below this was probably not meant as milliseconds. */
 const suspiciousMs = 100
 
-/** Returns a line for each value that was probably meant otherwise: `timeout: 5` in a file, `6M`, a folder named `~`. */
+/** Returns a warning for each value that is probably a mistake: `timeout: 5` in a file, `6M`, or a folder named `~`. */
 export function suspiciousValues (
   settings: Record<string, Setting>,
   given: ReadonlyMap<string, Given>,
@@ -266,7 +275,7 @@ export function suspiciousValues (
   })
 }
 
-/** Returns every setting's value, given or default, and appends a line to `problems` for each that is not allowed. */
+/** Returns the given or default value of every setting, and appends a line to `problems` for each invalid one. */
 export function checkValues<Settings extends Record<string, Setting>> (
   settings: Settings,
   given: ReadonlyMap<string, Given>,

@@ -1,8 +1,10 @@
 /**
- * The settings of topics: all that Kafka 4.3 has, and RingMQ's own. Validation, DescribeConfigs and the table in docs/reference/configuration.md use this list.
+ * The topic settings: all those of Kafka 4.3, and RingMQ's own. Validation, DescribeConfigs and the table in
+ * docs/reference/configuration.md use this list.
  *
- * There are three kinds. Most settings change what the broker does. Some accept only the `values` that describe what RingMQ always does, and give
- * a `reason` for refusing others. The rest are `idle`: they belong to features that RingMQ does not have, so every valid value is accepted without effect.
+ * There are three kinds. Most settings change what the broker does. Some accept only the `values` that describe what
+ * RingMQ always does, and give a `reason` for rejecting others. The rest are `idle`: they belong to features that
+ * RingMQ does not have, so every valid value is accepted without effect.
  */
 import type { BrokerConfig } from './config.ts'
 import { readValue, type ReadValue, type ValueRange } from './setting-value.ts'
@@ -20,9 +22,12 @@ export interface TopicSetting extends ValueRange {
 }
 
 const dayMs = 86_400_000
-/** A partition keeps 32 bytes of each in its snapshots, which go to other brokers in one piece. */
+/**
+ * The upper bound of `ringmq.dedup.max`. Each remembered message takes 32 bytes in the partition's snapshot, which is
+ * sent to other brokers in one piece.
+ */
 export const dedupMessagesMax = 500_000
-/** The largest number of 64 bits: in Kafka's settings it stands for "never". */
+/** The largest int64, which means "never" in Kafka's settings. */
 const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
 const compacted = 'Applies to compacted topics, which RingMQ does not support yet.'
@@ -407,12 +412,12 @@ const valueCharsMax = 32_767
 
 const byName = new Map(topicSettings.map(setting => [setting.name, setting]))
 
-/** Settings of Kafka 3 that old topic definitions still name. */
+/** Settings that Kafka 4 removed, but that old topic definitions still contain. */
 const removed = new Set(['message.format.version', 'message.timestamp.difference.max.ms'])
 
 export const topicSetting = (name: string): TopicSetting | undefined => byName.get(name)
 
-/** Returns the value in the form that is stored, or why it is refused. */
+/** Returns the value in its stored form, or the reason why it is rejected. */
 export function readTopicSetting (name: string, text: string): ReadValue {
   const setting = byName.get(name)
   if (removed.has(name)) return { problem: `${name} does not exist since Kafka 4: leave it out` }
@@ -446,16 +451,22 @@ export function withoutUnit (name: string, text: string, warn: (warning: string)
   return String(ms ?? text)
 }
 
-/** Returns a stored value as clients can read it: earlier versions stored numbers in spellings that only `Number` understands. */
+/**
+ * Returns a stored value in a form that clients can parse. Earlier versions stored numbers in spellings that only
+ * `Number` understands.
+ */
 export function canonicalValue (setting: TopicSetting, stored: string): string {
   return readValue(stored, setting).value ??
     (setting.type === 'int' || setting.type === 'long' ? String(Number(stored)) : stored)
 }
 
-/** Keeps error messages short enough for the protocol, whatever a client sent. */
+/** Truncates a client's input, so that an error message that quotes it fits into a protocol string. */
 const shortened = (text: string): string => text.length <= 100 ? text : `${text.slice(0, 100)}…`
 
-/** Topic names become no path and no metric label unchecked: this is the one place that decides. */
+/**
+ * Returns why a topic name is invalid, or undefined. Every name must pass this check before it is used in a path or a
+ * metric label.
+ */
 export function topicNameProblem (name: string): string | undefined {
   if (name.length === 0) return 'a topic name must not be empty'
   if (name.length > 249) return 'a topic name has at most 249 characters'

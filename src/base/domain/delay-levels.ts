@@ -1,4 +1,4 @@
-/** The usual delays of messages; level 1 comes first. */
+/** The predefined delays that a message can select by level, starting with level 1. */
 export const delayLevels = [
   '1s',
   '5s',

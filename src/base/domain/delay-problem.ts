@@ -1,4 +1,7 @@
-/** Why a batch with delayed messages is refused: a small number between actors, Kafka's error code and a text for the client. */
+/**
+ * The reasons for rejecting a batch with delayed messages. Actors pass the number; the client gets a Kafka error code
+ * and a message.
+ */
 import { ErrorCode } from './error-code.ts'
 
 export const DelayProblem = {
@@ -20,7 +23,7 @@ export const DelayProblem = {
 } as const
 export type DelayProblem = typeof DelayProblem[keyof typeof DelayProblem]
 
-/** By number. */
+/** The error code and message of each problem, indexed by its number. */
 const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   [ErrorCode.NONE, ''],
   [

@@ -1,4 +1,4 @@
-/** Kafka's error codes: the numbers on the wire, and which of them a client tries again by itself. */
+/** Kafka's error codes: their numbers on the wire, and which of them are retriable. */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -105,7 +105,7 @@ export const ErrorCode = {
 } as const
 
 export type ErrorCode = typeof ErrorCode[keyof typeof ErrorCode]
-/** Kafka's name for an error of a broker. */
+/** Kafka's name for an error code. */
 export type ErrorName = keyof typeof ErrorCode
 
 const retriable = new Set<number>([
@@ -142,17 +142,17 @@ const retriable = new Set<number>([
 
 const names = new Map<number, ErrorName>(Object.entries(ErrorCode).map(([name, code]) => [code, name as ErrorName]))
 
-/** Whether Kafka's clients send the request again after this error, without being told to. */
+/** Whether Kafka's clients automatically retry a request after this error. */
 export function isRetriable (code: number): boolean {
   return retriable.has(code)
 }
 
-/** The code's name; `ERROR_n` for one that is not in the list. */
+/** Returns the name of the code, or `ERROR_n` for an unknown one. */
 export function errorName (code: number): string {
   return names.get(code) ?? `ERROR_${code}`
 }
 
-/** The class under which an error is counted. */
+/** Returns the class under which the metrics count an error. */
 export function errorClass (
   code: number
 ): 'retriable' | 'client' | 'corrupt' | 'too-large' | 'unsupported' | 'storage' {

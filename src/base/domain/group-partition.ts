@@ -1,6 +1,6 @@
 /**
- * The partition that a consumer group lives in, as Kafka chooses it: by the hash that Java gives a string. Clients and tools that work it out by
- * themselves are right.
+ * Returns the coordinator partition of a consumer group. It uses Java's `String.hashCode`, as Kafka does, so clients
+ * and tools that compute the partition themselves get the same result.
  */
 export function groupPartition (groupId: string, partitions: number): number {
   let hash = 0

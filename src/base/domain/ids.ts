@@ -1,23 +1,26 @@
-/** The numbers and names that cross module borders, each with its own type. */
+/** The identifiers that cross module boundaries, each with its own branded type. */
 import type { Brand } from '../brand.ts'
 
-/** Position in a partition and in its Raft log: one number line. A safe integer, 0 or more. */
+/** A position in a partition, which is also the index in its Raft log. It is a safe integer, 0 or more. */
 export type Offset = Brand<number, 'Offset'>
-/** Raft term, on the wire `leaderEpoch`. An int32, 1 or more once a leader wrote. */
+/** A Raft term, called `leaderEpoch` on the wire. It is an int32, and at least 1 once a leader has written. */
 export type Term = Brand<number, 'Term'>
-/** Slot in the placement table: the logical, permanent address of an actor in this process. */
+/** The permanent logical address of an actor in this process, which is its slot in the placement table. */
 export type ActorId = Brand<number, 'ActorId'>
-/** 0-based index of a reactor thread. */
+/** The 0-based index of a reactor thread. */
 export type ThreadIndex = Brand<number, 'ThreadIndex'>
-/** A topic's UUID as 32 lower-case hex digits: names folders and Raft groups, never the topic's name. */
+/**
+ * A topic's UUID as 32 lower-case hex digits. Folders and Raft groups are named by this id, never by the topic's name.
+ */
 export type TopicId = Brand<string, 'TopicId'>
-/** 0-based index of a partition in its topic. */
+/** The 0-based index of a partition in its topic. */
 export type PartitionIndex = Brand<number, 'PartitionIndex'>
-/** Kafka's broker id: given to each `node_id` once, by the controller. An int32, 1 or more. */
+/** Kafka's broker id, which the controller assigns once to each `node_id`. It is an int32, 1 or more. */
 export type NodeId = Brand<number, 'NodeId'>
 /**
- * One data folder of one node: what votes. A node whose disk was erased comes back under the same {@link NodeId} as another
- * member, so that it can never vote with a memory it has lost. An int32, 1 or more; 0 stands for nobody.
+ * The identity of a Raft member: one data folder of one node. A node whose disk was erased returns with the same
+ * {@link NodeId} but a new member id, so it can never vote as the member whose state it has lost. It is an int32, 1 or
+ * more; 0 means no member.
  */
 export type MemberId = Brand<number, 'MemberId'>
 /** Names a Raft group on disk and between brokers: `<topic id>-<partition>`. */

@@ -1,17 +1,17 @@
 /**
- * Topics in which the cluster keeps what it has to remember for its clients. The active controller makes each when it is first needed;
- * they are placed, moved and elected like all others, and no user can change them.
+ * The topics in which the cluster stores state for its clients. The active controller creates each one on first use.
+ * Their placement, reassignment and elections work as for any other topic, but users cannot change them.
  */
 
 export interface InternalTopic {
   readonly name: string
-  /** What runs as its partitions, in place of ordinary ones. */
+  /** The state that its partitions hold, which selects the actor that runs in place of an ordinary partition. */
   readonly holds: 'groups' | 'jobs' | 'transactions'
-  /** Fixed for ever when the topic is made: what belongs to which partition must not change. */
+  /** The partition count never changes after creation, because the mapping of keys to partitions must stay the same. */
   readonly partitions: number
-  /** Below this feature level of the cluster there is none. */
+  /** The lowest feature level at which the topic can exist. */
   readonly level: number
-  /** Besides what all of them have. */
+  /** Topic settings in addition to those of all internal topics. */
   readonly config?: Readonly<Record<string, string>>
 }
 
@@ -24,7 +24,10 @@ export const groupsTopic: InternalTopic = {
   partitions: 16,
   level: internalTopicsLevel
 }
-/** Priorities count over all jobs, so there is one partition. Of closed files only those stay that have jobs. */
+/**
+ * The job queue has one partition, because priorities apply across all jobs. A closed segment is kept only while it
+ * contains jobs.
+ */
 export const jobsTopic: InternalTopic = {
   name: '__jobs',
   holds: 'jobs',
@@ -32,7 +35,7 @@ export const jobsTopic: InternalTopic = {
   level: 4,
   config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
 }
-/** By the hash of the transactional id, as groups are. */
+/** Transactional ids are mapped to partitions by their hash, as group ids are. */
 export const transactionsTopic: InternalTopic = {
   name: '__transactions',
   holds: 'transactions',
@@ -40,18 +43,24 @@ export const transactionsTopic: InternalTopic = {
   level: 5
 }
 export const internalTopics: readonly InternalTopic[] = [groupsTopic, jobsTopic, transactionsTopic]
-/** Of each partition, as soon as there are so many brokers. */
+/** The replication factor of internal topics, once the cluster has that many brokers. */
 export const internalReplicas = 3
 
-/** Marks an internal topic. No topic has such a setting: users can neither set nor see it. */
+/** The setting that marks an internal topic. It is not a public topic setting: users can neither set nor see it. */
 const mark = 'ringmq.internal'
 
-/** The settings that an internal topic is made with: whatever the broker's defaults are, nothing of it is deleted. */
+/**
+ * Returns the settings that an internal topic is created with. They keep the broker's retention defaults from deleting
+ * its records.
+ */
 export function internalConfig ({ holds, config }: InternalTopic): Readonly<Record<string, string>> {
   return { [mark]: holds, 'cleanup.policy': '', ...config }
 }
 
-/** Groups are still being written into it: nobody may use it before it has lost this setting. */
+/**
+ * The setting that marks a topic into which groups are still being migrated. The topic must not be used until the
+ * setting is removed.
+ */
 const closed = 'ringmq.closed'
 export const closedConfig = (topic: InternalTopic): Readonly<Record<string, string>> => ({
   ...internalConfig(topic),
@@ -60,13 +69,13 @@ export const closedConfig = (topic: InternalTopic): Readonly<Record<string, stri
 
 type Configured = { readonly config: Readonly<Record<string, string>> }
 
-/** What runs as the partitions of a topic; undefined for a user's. */
+/** Returns the state that an internal topic holds, or undefined for a user's topic. */
 export const heldBy = ({ config }: Configured): string | undefined => config[mark]
 
 export const isInternal = (topic: Configured): boolean => heldBy(topic) !== undefined
 
 export const isClosed = ({ config }: Configured): boolean => config[closed] !== undefined
 
-/** The internal topic of that name; undefined: users may have the name. */
+/** Returns the internal topic with this name, or undefined if the name is free for users. */
 export const internalTopic = (name: string): InternalTopic | undefined =>
   internalTopics.find(topic => topic.name === name)

@@ -1,7 +1,8 @@
 /**
- * Where messages that belong together go. Each message group has one of 4,096 slots, and each slot belongs to one partition, from the first
- * message that needs it on and for as long as the topic is there. So a group stays where it is when the topic gets more partitions, and a
- * table of 8 KiB serves any number of groups.
+ * Maps the groups of ordered messages to partitions. Each message group hashes to one of 4,096 slots. A slot is
+ * assigned to a partition when the first message needs it, and keeps that partition for as long as the topic exists. A
+ * group therefore stays in its partition when the topic gets more partitions, and a table of 8 KiB serves any number of
+ * groups.
  *
  * ```
  *   message group ──hash──▶ slot ──table──▶ partition
@@ -10,33 +11,37 @@
 import { murmur2 } from '../encoding/murmur2.ts'
 
 export const slotCount = 4096
-/** First feature level of brokers that keep such tables. */
+/** The first feature level that supports slot tables. */
 export const slotsLevel = 6
 const free = 0xffff
-/** Partitions from here on get no slots. */
+/** Partitions with this index or a higher one get no slots. */
 export const slotPartitionsMax = free
 
-/** Two bytes for each slot, the higher one first. Never changed, only replaced: several states share it. */
+/**
+ * A big-endian uint16 partition index for each slot. A table is immutable, because several metadata states share it.
+ */
 export type SlotTable = Uint8Array
 
-/** For one name at a time: new memory for each takes longer than all the rest. */
+/** A reusable buffer for encoding one group name. Allocating a buffer per name would cost more than the hashing. */
 const scratch = Buffer.allocUnsafeSlow(768)
 const characterBytesMax = 3
 
-/** By the hash that Kafka's clients use for keys, over the name in UTF-8. */
+/**
+ * Returns the slot of a group, from the murmur2 hash of its name in UTF-8. Kafka's clients use the same hash for keys.
+ */
 export function slotOf (messageGroup: string): number {
   const fits = messageGroup.length * characterBytesMax <= scratch.length
   return (fits ? murmur2(scratch, scratch.write(messageGroup)) : murmur2(Buffer.from(messageGroup))) & (slotCount - 1)
 }
 
-/** -1: no message has needed the slot yet. */
+/** Returns the partition of a slot, or -1 if the slot is not assigned yet. */
 export function slotPartition (table: SlotTable | undefined, slot: number): number {
   if (table === undefined) return -1
   const partition = table[2 * slot]! << 8 | table[2 * slot + 1]!
   return partition === free ? -1 : partition
 }
 
-/** The table with more slots taken; one that was taken before stays as it is. */
+/** Returns a copy of the table with more slots assigned. A slot that is already assigned keeps its partition. */
 export function withSlots (
   table: SlotTable | undefined,
   slots: readonly number[],
@@ -51,7 +56,7 @@ export function withSlots (
   return changed
 }
 
-/** How many slots each partition has. */
+/** Returns the number of slots of each partition. */
 export function slotCounts (table: SlotTable | undefined, partitions: number): number[] {
   const counts = new Array<number>(partitions).fill(0)
   for (let slot = 0; slot < slotCount; slot++) {

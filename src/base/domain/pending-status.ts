@@ -1,16 +1,16 @@
-/** What the broker says of a delayed or half message, with the numbers that stand on the wire. */
+/** The states that the broker reports for a delayed or half message, with their numbers on the wire. */
 export const PendingStatus = {
-  /** There never was such a message here, or it ended so long ago that nobody remembers it. */
+  /** The partition never had this message, or the message ended so long ago that no trace of it is left. */
   unknown: 0,
   waiting: 1,
-  /** A half message that was neither committed nor rolled back. */
+  /** A half message that is neither committed nor rolled back yet. */
   prepared: 2,
-  /** A half message whose producer answered none of the checks: an operator decides. */
+  /** A half message whose producer responded to none of the checks. An operator must decide it. */
   inDoubt: 3,
   delivered: 4,
   cancelled: 5,
   rolledBack: 6,
-  /** It was here and is not any more; how it ended is forgotten. */
+  /** The message is no longer pending, and the broker has forgotten its outcome. */
   ended: 7
 } as const
 export type PendingStatus = typeof PendingStatus[keyof typeof PendingStatus]

@@ -1,4 +1,4 @@
-/** The one home of CRC-32C (Castagnoli), the checksum of record batches and of our own small files. */
+/** CRC-32C (Castagnoli), the checksum of record batches and of RingMQ's own small files. */
 import type * as Native from '@node-rs/crc32'
 import { loadPackage } from '../load-package.ts'
 
@@ -12,13 +12,13 @@ const checksum = nativeCrc32c() ?? portableCrc32c()
 /**
  * Returns the CRC-32C of `bytes` as a uint32.
  *
- * @param previous  checksum of what came before, to go on piece by piece
+ * @param previous  the checksum of the preceding bytes, to compute a checksum incrementally
  */
 export function crc32c (bytes: Uint8Array, previous = 0): number {
   return checksum(bytes, previous)
 }
 
-/** Returns undefined where the package is not installed, as beside a bundled client. */
+/** Returns the native implementation, or undefined if its package is not installed, as with a bundled client. */
 function nativeCrc32c (): Checksum | undefined {
   try {
     return loadPackage<typeof Native>('@node-rs/crc32').crc32c
@@ -27,7 +27,9 @@ function nativeCrc32c (): Checksum | undefined {
   }
 }
 
-/** Returns a slower implementation without native code. It takes four bytes a step, with one table for each. */
+/**
+ * Returns a slower implementation without native code. It uses slicing-by-4: four bytes per step, one table for each.
+ */
 export function portableCrc32c (): Checksum {
   const table = new Int32Array(4 * 256)
   for (let i = 0; i < table.length; i++) {

@@ -1,4 +1,6 @@
-/** Checks of values that another machine sent, built from small ones. The compiler demands one for each field of a type. */
+/**
+ * Composable type guards for values that another machine sent. The compiler requires a guard for each field of a type.
+ */
 export type Guard<T> = (value: unknown) => value is T
 
 export const isBoolean: Guard<boolean> = value => typeof value === 'boolean'
@@ -8,12 +10,12 @@ export function oneOf<T extends string> (...allowed: readonly T[]): Guard<T> {
   return (value): value is T => allowed.includes(value as T)
 }
 
-/** An integer; both bounds inclusive. */
+/** Returns a guard for an integer from `min` to `max`, both inclusive. */
 export function integerOf<N extends number = number> (min: number, max = Number.MAX_SAFE_INTEGER): Guard<N> {
   return (value): value is N => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max
 }
 
-/** A finite number from 0 on. */
+/** Accepts a finite number that is not negative. */
 export const isAmount: Guard<number> = (value): value is number => Number.isFinite(value) && (value as number) >= 0
 
 export function listOf<T> (guard: Guard<T>, countMax: number): Guard<readonly T[]> {
@@ -24,12 +26,12 @@ export function orNull<T> (guard: Guard<T>): Guard<T | null> {
   return (value): value is T | null => value === null || guard(value)
 }
 
-/** For a field that earlier versions do not send. */
+/** Returns a guard for a field that earlier versions do not send. */
 export function optional<T> (guard: Guard<T>): Guard<T | undefined> {
   return (value): value is T | undefined => value === undefined || guard(value)
 }
 
-/** An object with these fields. What else it has is not looked at: a later version may send more. */
+/** Returns a guard for an object with these fields. Other fields are ignored, because a later version may send more. */
 export function objectOf<T extends object> (guards: { readonly [Name in keyof T]-?: Guard<T[Name]> }): Guard<T> {
   const fields = Object.entries(guards) as ReadonlyArray<[string, Guard<unknown>]>
   return (value): value is T =>

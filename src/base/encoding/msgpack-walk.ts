@@ -1,10 +1,10 @@
 /**
- * Looks through MessagePack from outside before it is decoded: a decoder makes an array as large as its header says, so a few
- * bytes that lie would cost any amount of memory; and what is nested without end breaks whoever walks through it by recursion.
+ * Validates untrusted MessagePack before it is decoded. The decoder allocates an array as large as its header claims,
+ * so a few forged bytes could cost any amount of memory. Unbounded nesting would overflow the stack of recursive code.
  */
 
 const depthMax = 32
-/** Of the formats from 0xc4 on: bytes of a length that follows, bytes behind that, and what the length counts. */
+/** The formats from 0xc4 on: the size of the length field, the fixed bytes after it, and the unit of the length. */
 const formats: ReadonlyArray<
   readonly [lengthBytes: number, moreBytes: number, counts: 'bytes' | 'elements' | 'pairs']
 > = [
@@ -39,13 +39,14 @@ const formats: ReadonlyArray<
 ]
 
 /**
- * Returns whether the bytes are exactly one value that holds no more elements than there are bytes for, nested at most 32 deep.
+ * Returns whether the bytes are exactly one value that is nested at most 32 deep and claims no more elements than the
+ * bytes can hold.
  *
  * Cost: one step for each element.
  */
 export function isWholeMessagePack (bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  /** Elements still to come, by depth; and all of them together, which take a byte or more each. */
+  /** `open` counts the elements that remain at each depth. `wanted` is their sum; each takes at least one byte. */
   const open = [1]
   let wanted = 1
   let at = 0

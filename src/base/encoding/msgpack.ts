@@ -1,4 +1,4 @@
-/** The one home of MessagePack: control messages between threads, metadata records, snapshots. Never on a hot path. */
+/** MessagePack, for control messages between threads, metadata records and snapshots. No hot path uses it. */
 import { decode as decodeAny, Encoder } from '@msgpack/msgpack'
 import { isWholeMessagePack } from './msgpack-walk.ts'
 
@@ -6,27 +6,33 @@ const encoder = new Encoder({ ignoreUndefined: true })
 
 /** Returns the value as MessagePack bytes. `undefined` fields are left out; Uint8Array fields stay binary. */
 export function encode (value: unknown): Uint8Array<ArrayBuffer> {
-  // Copied out of the encoder's memory, which the next value is written to.
+  // `encode` copies the result out of the encoder's buffer, which the next value overwrites.
   return encoder.encode(value)
 }
 
-/** As {@link encode}, without the copy: the bytes are valid until the next value is encoded. */
+/** Like {@link encode}, but without the copy: the bytes are valid until the next value is encoded. */
 export function encodeInPlace (value: unknown): Uint8Array {
   return encoder.encodeSharedRef(value)
 }
 
-/** Returns the value that {@link encode} was given. Binary fields are copies, so they outlive `bytes`. @throws on malformed bytes */
+/**
+ * Returns the value that {@link encode} was given. Binary fields are copies, so they outlive `bytes`.
+ * @throws if the bytes are malformed
+ */
 export function decode<T> (bytes: Uint8Array): T {
   return decodeAny(new Uint8Array(bytes)) as T
 }
 
-/** As {@link decode}, for bytes from another machine; undefined: they are no MessagePack, or claim to hold more than they do. */
+/**
+ * Like {@link decode}, for bytes from another machine. Returns undefined if they are not valid MessagePack or claim
+ * more elements than they contain.
+ */
 export function decodeUntrusted (bytes: Uint8Array): unknown {
   if (!isWholeMessagePack(bytes)) return undefined
   try {
     return decode(bytes)
   } catch {
-    // A key that is no text, an extension's wrong size, ...
+    // For example, a map key is not a string, or an extension has the wrong size.
     return undefined
   }
 }

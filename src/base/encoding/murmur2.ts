@@ -2,7 +2,10 @@
 const seed = 0x9747b28c | 0
 const multiplier = 0x5bd1e995
 
-/** Returns a signed 32-bit number, as Java does. @param length  of the bytes that count, from the first one on */
+/**
+ * Returns the hash as a signed 32-bit number, as Java does.
+ * @param length  the number of leading bytes to hash
+ */
 export function murmur2 (bytes: Uint8Array, length = bytes.length): number {
   const whole = length & ~3
   let hash = seed ^ length
@@ -18,5 +21,5 @@ export function murmur2 (bytes: Uint8Array, length = bytes.length): number {
   return hash ^ hash >>> 15
 }
 
-/** The partition that Kafka's clients choose for a key. */
+/** Returns the partition that Kafka's clients choose for a key. */
 export const keyPartition = (key: Uint8Array, partitions: number): number => (murmur2(key) & 0x7fffffff) % partitions

@@ -1,6 +1,6 @@
 /**
- * A hash of 128 bits for telling messages apart: MurmurHash3_x86_128 by Austin Appleby, with seed 0. Among a million messages two different
- * ones have the same with a chance of 1 in 10^27. It withstands nobody who looks for such a pair.
+ * A 128-bit hash for telling messages apart: MurmurHash3_x86_128 by Austin Appleby, with seed 0. The probability of a
+ * collision among a million messages is 1 in 10^27. The hash is not cryptographic: collisions can be constructed.
  */
 
 const c1 = 0x239b961b
@@ -9,7 +9,7 @@ const c3 = 0x38b34ae5
 const c4 = 0xa1e38b93
 
 const rotate = (value: number, bits: number): number => (value << bits) | (value >>> (32 - bits))
-/** Bytes behind `end` count as 0. */
+/** Reads a little-endian word in which the bytes from `end` on count as 0. */
 function lastWord (bytes: DataView, at: number, end: number): number {
   const left = end - at
   if (left >= 4) return bytes.getInt32(at, true)

@@ -1,7 +1,7 @@
 /**
- * Keeps a log file that several threads append to from growing without end. One thread (the `keeper`) sets a full file
- * aside by renaming it; every thread notices that the path leads to another file and opens that one. Lines written in
- * between land in the file set aside, so none is lost; a file is compressed only when all threads had time to notice.
+ * Rotates a log file that several threads append to. One thread (the `keeper`) renames the file when it is full. Every
+ * thread then notices that the path refers to another file, and reopens it. Lines written in between go to the rotated
+ * file, so none is lost. A rotated file is compressed only after all threads have had time to reopen.
  */
 import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync, type Stats } from 'node:fs'
 import { readdir, rename, stat, unlink } from 'node:fs/promises'
@@ -11,10 +11,10 @@ import { systemClock } from '../clock.ts'
 
 export interface LogFileOptions {
   readonly path: string
-  /** Soft: looked at once a second. */
+  /** A soft limit: the size is checked once a second. */
   readonly maxBytes: number
   readonly maxBackups: number
-  /** 0: never too old. */
+  /** The age at which a rotated file is deleted; 0 means never. */
   readonly maxAgeMs: number
   readonly compress: boolean
 }
@@ -22,7 +22,10 @@ export interface LogFileOptions {
 const checkMs = 1000
 const settledMs = 10 * checkMs
 
-/** Makes the folder and the file. @throws when that is not allowed there, so that the user hears of it at start */
+/**
+ * Creates the folder and the file.
+ * @throws if either cannot be created, so that the user sees the error at startup
+ */
 export function prepareLogFile (path: string): void {
   try {
     makeFolder(dirname(path))
@@ -32,14 +35,17 @@ export function prepareLogFile (path: string): void {
   }
 }
 
-/** Makes one level at a time, because Node's `recursive` option loops for ever below /proc. */
+/** Creates one level at a time, because Node's `recursive` option loops for ever below /proc. */
 function makeFolder (path: string): void {
   if (existsSync(path)) return
   if (dirname(path) !== path) makeFolder(dirname(path))
   mkdirSync(path)
 }
 
-/** Calls `reopen` whenever the file at the path is no longer the one that was opened last. Returns the function that ends this. */
+/**
+ * Calls `reopen` whenever the path no longer refers to the file that was opened last. Returns a function that stops
+ * watching.
+ */
 export function watchLogFile (
   options: LogFileOptions,
   keeper: boolean,
@@ -83,9 +89,9 @@ async function setAside (path: string): Promise<void> {
   await rename(path, join(dirname(path), `${stem(path)}-${time}.log`))
 }
 
-/** Compresses the files set aside that nobody writes to any more, and deletes those that are too many or too old. */
+/** Compresses the rotated files that are no longer written to, and deletes those beyond the count or age limit. */
 export async function sweepLogFiles (options: LogFileOptions): Promise<void> {
-  const { createGzip } = await import('node:zlib') // late: most brokers never compress a log file
+  const { createGzip } = await import('node:zlib') // Imported lazily: most brokers never compress a log file.
   const folder = dirname(options.path)
   const prefix = `${stem(options.path)}-`
   const names = (await readdir(folder)).filter(name =>

@@ -4,12 +4,13 @@ import { printable } from '../text/printable.ts'
 const ownFields = new Set(['level', 'time', 'node', 'msg', 'error'])
 
 /**
- * Returns a JSON line of the log as text: time of day, node, level, message, fields, and below them the stack of an error. Text of
- * users cannot break out of its place: what is unprintable is escaped, and a value with spaces is quoted.
+ * Formats a JSON log line as text: time of day, node, level, message and fields, followed by the stack of an error.
+ * User input cannot forge lines or fields, because unprintable characters are escaped and values with spaces are
+ * quoted.
  *
  * @example
- * logText('{"level":"info","time":"2026-11-21T08:38:03.526Z","node":"broker-1","topic":"orders","msg":"topic created"}')
- * // '08:38:03.526 broker-1 info  topic created  topic=orders'
+ * logText('{"level":"info","time":"2026-11-21T08:38:03.526Z","node":"b1","topic":"orders","msg":"topic created"}')
+ * // '08:38:03.526 b1 info  topic created  topic=orders'
  */
 export function logText (json: string): string {
   const line = JSON.parse(json) as Record<string, unknown>

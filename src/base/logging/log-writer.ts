@@ -1,18 +1,18 @@
 /**
- * Writes log lines to a file or to stderr in the background, from a bounded buffer: a stalled reader of stderr costs lines, never a
- * stalled reactor. So does a full disk, or a reader that is gone. Pino's own destination writes to a full disk again and again, and
- * neither its close nor the process ends.
+ * Writes log lines to a file or to stderr asynchronously, from a bounded buffer. If the disk is full, or the reader of
+ * stderr stalls or exits, lines are dropped and the reactor never blocks. Pino's own destination is not used because it
+ * retries for ever on a full disk, which hangs both its `close` and the process.
  */
 import { closeSync, openSync, write, writeSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
 const bufferedCharsMax = 2 ** 20
-/** A pipe whose reader is slow is tried again, together for a second. */
+/** A write to a full pipe is retried for one second in total. */
 const attemptsMax = 20
 const retryMs = 50
 const stderr = 2
-/** No descriptor: the number of the file may soon be that of another. */
+/** Replaces the descriptor after `close`, because the system may reuse its number for another file. */
 const closed = -1
 const writeLater = promisify(write)
 
@@ -28,7 +28,10 @@ export class LogWriter {
   #chars = 0
   #writing: Promise<void> | undefined
 
-  /** @param path  undefined: stderr. @throws when the file cannot be opened */
+  /**
+   * @param path  the log file, or undefined for stderr
+   * @throws if the file cannot be opened
+   */
   constructor (path: string | undefined) {
     this.#path = path
     this.#file = path === undefined ? stderr : openSync(path, 'a')
@@ -42,17 +45,17 @@ export class LogWriter {
     this.#writing ??= this.#writeAll()
   }
 
-  /** Writes what is buffered, blocking. */
+  /** Writes the buffered lines synchronously. */
   flush (): void {
     let rest = this.#take()
     try {
       while (rest.length > 0) rest = rest.subarray(writeSync(this.#file, rest))
     } catch {
-      // There is no one left to tell.
+      // The log itself has failed, so there is nowhere to report the error.
     }
   }
 
-  /** Goes on in the file that stands at the path now. */
+  /** Switches to the file that the path refers to now. */
   async reopen (): Promise<void> {
     const before = this.#file
     this.#file = openSync(this.#path!, 'a')
@@ -60,7 +63,7 @@ export class LogWriter {
     closeSync(before)
   }
 
-  /** Lines for a file that come later are lost. */
+  /** Waits for the buffered lines and closes the file. Later lines are lost, unless they go to stderr. */
   async close (): Promise<void> {
     while (this.#writing !== undefined) await this.#writing
     if (!open.delete(this) || this.#file === stderr) return
@@ -69,7 +72,7 @@ export class LogWriter {
   }
 
   async #writeAll (): Promise<void> {
-    // Lines of the same moment leave together, or with a flush.
+    // Waiting for one microtask lets the lines of the same moment go out in one write, or in a `flush`.
     await undefined
     while (this.#lines.length > 0) await this.#writePart(this.#take())
     this.#writing = undefined

@@ -1,5 +1,6 @@
 /**
- * Structured log lines from the main thread and every worker thread: JSON, or text for a terminal. The one home of pino.
+ * Structured logging for the main thread and all worker threads, as JSON or as text for a terminal. No other module
+ * uses pino.
  */
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
@@ -21,22 +22,22 @@ export interface Logger {
   error(fields: Fields, message: string): void
   fatal(fields: Fields, message: string): void
   isLevelEnabled(level: LogLevel): boolean
-  /** A logger that adds `fields` to each line. */
+  /** Returns a logger that adds `fields` to each line. */
   child(fields: Fields): Logger
 }
 
-/** Plain data: the main thread hands it to each worker, which opens its own logger. */
+/** The options are plain data, because the main thread passes them to each worker, which opens its own logger. */
 export interface LoggerOptions {
   readonly level: LogLevel
-  /** Undefined: stderr. */
+  /** The log file, or undefined for stderr. */
   readonly file: LogFileOptions | undefined
-  /** Lines for people, not JSON. */
+  /** Whether lines are human-readable text rather than JSON. */
   readonly text?: boolean
 }
 
 export interface LogOutput {
   readonly logger: Logger
-  /** Writes what is buffered, blocking. For the last words before a thread or process ends. */
+  /** Writes the buffered lines synchronously. Call it before a thread or the process exits. */
   flush(): void
   close(): Promise<void>
 }
@@ -69,8 +70,8 @@ export function loggerOptions (config: BrokerConfig): LoggerOptions {
  * Opens the log of this thread.
  *
  * @param fields  added to every line, such as `{ thread: 1 }`
- * @param keeper  true in exactly one thread, usually main: it sets full files aside
- * @throws when the log file or its folder cannot be made: the user's fault
+ * @param keeper  true in exactly one thread, usually the main one, which rotates the file
+ * @throws if the log file or its folder cannot be created, which is a configuration error
  */
 export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = true): LogOutput {
   const { file } = options

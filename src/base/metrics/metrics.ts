@@ -1,27 +1,30 @@
 /**
- * Every metric of the broker, declared once, each with its words in one SharedArrayBuffer:
+ * Declares every metric of the broker. The values are 64-bit words in one SharedArrayBuffer:
  *
- *   row 0 (main)      | requests 0 … 127 | bytesIn | bytesOut | connections | …
- *   row 1 (reactor 0) | requests 0 … 127 | bytesIn | …
+ * ```
+ *   row 0 (main)      | requests 0 … 159 | bytesIn | bytesOut | connections | …
+ *   row 1 (reactor 0) | requests 0 … 159 | bytesIn | …
+ * ```
  *
- * A row has one writer, its thread, so a count is a plain load and store; the page sums the rows. A reader may see a
- * value that is a moment old, never a torn one: an aligned 64-bit word is written at once on every platform Node runs on.
+ * Each row is written only by its own thread, so an increment is a plain load and store. The metrics page sums the
+ * rows. A reader may see a slightly stale value but never a torn one, because an aligned 64-bit word is written
+ * atomically on every platform that Node runs on.
  */
 export type MetricKind = 'counter' | 'gauge' | 'histogram'
 
 export interface Metric {
   readonly kind: MetricKind
-  /** Prometheus name without the prefix `ringmq_`. */
+  /** The Prometheus name without the prefix `ringmq_`. */
   readonly name: string
   readonly help: string
-  /** First word in a row; a label value or bucket adds its index. */
+  /** The metric's first word in a row. The index of a label value or bucket is added to it. */
   readonly slot: number
-  /** Words in a row. A histogram has one per bound, one above the last, and the sum. */
+  /** The number of words in a row. A histogram has one per bound, one for larger values, and one for the sum. */
   readonly width: number
   readonly label: { readonly name: string, readonly values: readonly string[] } | undefined
-  /** Upper inclusive bounds of a histogram's buckets, ascending. */
+  /** The inclusive upper bounds of a histogram's buckets, ascending. */
   readonly bounds: readonly number[]
-  /** Shown for each thread too, not only as the sum. */
+  /** Whether the metrics page shows the value of each thread besides the sum. */
   readonly perThread: boolean
 }
 
@@ -72,16 +75,19 @@ const apiKeys = [
   ...Array.from({ length: 96 }, (_, key) => String(key)),
   ...Array.from({ length: 64 }, (_, index) => String(ownApiKey + index))
 ]
-/** Index of an API key under the label of `requests`; a key outside both ranges counts as key 95. */
+/** Returns the label index of an API key in `requests`. A key outside both ranges counts as key 95. */
 export const apiIndex = (key: number): number =>
   key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 64 ? 96 + key - ownApiKey : 95
 
-/** Why an answer carried an error. Coarse on purpose: each class asks somebody else to act. */
+/** The classes of errors in responses. They are coarse on purpose: each class calls for action by a different party. */
 export const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
 export type ErrorClass = (typeof errorClasses)[number]
 export const errorIndex = (name: ErrorClass): number => errorClasses.indexOf(name)
 
-/** Why another broker's connection or question was refused: the numbers are those of the protocol, see net/peers/frames.ts. */
+/**
+ * The reasons for rejecting a peer's connection or request. The indexes are the numbers of the peer protocol; see
+ * net/peers/frames.ts.
+ */
 export const peerRejectionReasons = [
   'other',
   'malformed',
@@ -93,12 +99,16 @@ export const peerRejectionReasons = [
   'late'
 ] as const
 /**
- * Why a message between brokers was dropped: too much has not left, there is no connection, it ended before the message had left,
- * the group or the member is not known (any more), it is larger than may be sent.
+ * The reasons for dropping a message between brokers:
+ * - `unsent`: too many bytes are waiting to be sent.
+ * - `closed`: there is no connection.
+ * - `lost`: the connection ended before the message was sent.
+ * - `no-group`, `no-peer`: the Raft group or the member is unknown, or no longer known.
+ * - `too-large`: the message exceeds the size limit.
  */
 export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer', 'too-large'] as const
 
-/** Those of beanstalkd's protocol that are counted, in the order in which its `stats` shows them; the last two it does not show. */
+/** The beanstalkd commands that are counted, in the order of beanstalkd's `stats`, which omits the last two. */
 export const jobCommands = [
   'put',
   'peek',
@@ -290,15 +300,18 @@ export const metrics = {
 /** All metrics in the order of their words. */
 export const metricList: readonly Metric[] = declared
 
-/** Rows begin on cache lines of their own (128 bytes, as prefetchers fetch pairs), or two writers would slow each other. */
+/**
+ * Each row starts on its own cache line, to avoid false sharing. The alignment is 128 bytes, because prefetchers load
+ * lines in pairs.
+ */
 const wordsPerRow = Math.ceil(nextSlot / 16) * 16
 
-/** Returns the zeroed words of `rows` threads: row 0 for main, row 1 + n for reactor n. */
+/** Allocates zeroed metrics for `rows` threads: row 0 for the main thread, and row 1 + n for reactor n. */
 export function createMetrics (rows: number): SharedArrayBuffer {
   return new SharedArrayBuffer(rows * wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
 }
 
-/** One thread's words. Only that thread may call anything but `at`. */
+/** The metrics of one thread. Other threads may call only `at`. */
 export class MetricRow {
   readonly #words: Float64Array
 
@@ -306,7 +319,7 @@ export class MetricRow {
     this.#words = new Float64Array(shared, row * wordsPerRow * Float64Array.BYTES_PER_ELEMENT, wordsPerRow)
   }
 
-  /** @param index  of the label value, see {@link apiIndex} and {@link errorIndex} */
+  /** @param index  the index of the label value; see {@link apiIndex} and {@link errorIndex} */
   add (metric: Metric, count = 1, index = 0): void {
     this.#words[metric.slot + index]! += count
   }
@@ -315,7 +328,7 @@ export class MetricRow {
     this.#words[metric.slot] = value
   }
 
-  /** Counts `value` in a histogram: seconds, bytes or a number, as its name says. */
+  /** Records `value` in a histogram, in the unit that the metric's name gives. */
   observe (metric: Metric, value: number): void {
     const { bounds, slot } = metric
     let bucket = 0
@@ -328,7 +341,7 @@ export class MetricRow {
     return this.#words[metric.slot + index]!
   }
 
-  /** For the thread that takes over the row of a dead one: what it held is gone, what it counted stays. */
+  /** Zeroes the gauges and keeps the counters. A thread calls this when it takes over the row of a dead thread. */
   resetGauges (): void {
     for (const metric of metricList) {
       if (metric.kind === 'gauge') this.#words.fill(0, metric.slot, metric.slot + metric.width)
@@ -336,7 +349,7 @@ export class MetricRow {
   }
 }
 
-/** All rows, for the page and for tests. */
+/** Returns all rows, for the metrics page and for tests. */
 export function metricRows (shared: SharedArrayBuffer): readonly MetricRow[] {
   const count = shared.byteLength / (wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
   return Array.from({ length: count }, (_, row) => new MetricRow(shared, row))

@@ -1,4 +1,6 @@
-/** The resident memory of the process. Reading it needs a file descriptor; if none is free, the last value is returned. */
+/**
+ * The resident memory of the process. Reading it needs a file descriptor; if none is free, the last value is returned.
+ */
 let last = 0
 
 export function residentBytes (): number {

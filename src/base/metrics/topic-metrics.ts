@@ -1,18 +1,20 @@
 /**
- * Metrics by topic. As in metrics.ts, each thread writes its own words of shared memory, and the metrics page adds them up.
+ * Metrics by topic. As in metrics.ts, each thread writes its own words of shared memory, and the metrics page adds them
+ * up.
  *
  * ```
  *  thread 0 | slot: topic id (4 words), values | slot: topic id, values | … | unused values of topics without a slot |
  *  thread 1 | …
  * ```
- * Each thread assigns its slots by itself. Topics beyond `metrics.topics` have no slot and count only in the totals of metrics.ts.
+ * Each thread assigns its slots by itself. Topics beyond `metrics.topics` have no slot and count only in the totals of
+ * metrics.ts.
  */
 import type { TopicId } from '../domain/ids.ts'
 import type { MetricKind } from './metrics.ts'
 
 interface TopicMetric {
   readonly kind: MetricKind
-  /** Prometheus name without the prefix `ringmq_`. */
+  /** The Prometheus name without the prefix `ringmq_`. */
   readonly name: string
   readonly help: string
   readonly word: number
@@ -51,7 +53,7 @@ export function createTopicMetrics (threads: number, topicsMax: number): SharedA
 /** The values of one topic on one thread. */
 export class TopicCounts {
   readonly #words: Float64Array
-  /** The first word of its slot. */
+  /** The first word of the topic's slot. */
   at: number
 
   constructor (words: Float64Array, at: number) {
@@ -73,7 +75,7 @@ export class TopicMetrics {
   readonly #words: Float64Array
   readonly #topics = new Map<TopicId, TopicCounts>()
   readonly #free: number[] = []
-  /** The slot that all topics without one of their own write to. Nobody reads it. */
+  /** The slot shared by all topics that have none of their own. It is written but never read. */
   readonly #rest: number
 
   constructor (shared: SharedArrayBuffer, thread: number, threads: number) {
@@ -101,7 +103,7 @@ export class TopicMetrics {
     return counts
   }
 
-  /** Frees the slot of a deleted topic. Counts that still come for the topic are dropped. */
+  /** Frees the slot of a deleted topic. Later updates for the topic are discarded. */
   forget (topicId: TopicId): void {
     const counts = this.#topics.get(topicId)
     if (counts === undefined) return

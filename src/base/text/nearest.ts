@@ -1,13 +1,17 @@
-/** "Did you mean …?" */
+/** Suggests corrections for misspelt names ("did you mean …?"). */
 
-/** Returns the known name that is most like `name`; undefined if none is like it. Case and separators do not matter. */
+/**
+ * Returns the known name that is most similar to `name`, or undefined if none is close. Case and separators are
+ * ignored.
+ */
 export function nearest (name: string, known: Iterable<string>): string | undefined {
   const wanted = words(name)
   let best: string | undefined
   let bestDistance = Infinity
   for (const candidate of known) {
     const parts = words(candidate)
-    // `port` means `bind_port` rather than `rack`, and a name without its section means the one that has it.
+    // A name that contains all the given words is a close match: `port` suggests `bind_port` rather than `rack`, and a
+    // key without its section suggests the full key.
     const isPart = wanted.length > 0 && parts.length > wanted.length && wanted.every(word => parts.includes(word))
     const distance = isPart ? 0.5 : editDistance(wanted.join(''), parts.join(''))
     if (distance < bestDistance) {
@@ -18,18 +22,18 @@ export function nearest (name: string, known: Iterable<string>): string | undefi
   return bestDistance <= Math.max(2, wanted.join('').length / 2) ? best : undefined
 }
 
-/** Returns `; did you mean …?`, or nothing if no known name is like it. */
+/** Returns `; did you mean …?`, or an empty string if no known name is similar. */
 export function suggestion (name: string, known: Iterable<string>): string {
   const best = nearest(name, known)
   return best === undefined ? '' : `; did you mean ${best}?`
 }
 
-/** `bindPort`, `bind-port` and `BIND_PORT` are the same two words. */
+/** Splits a name into lower-case words: `bindPort`, `bind-port` and `BIND_PORT` give the same two. */
 function words (name: string): string[] {
   return name.replaceAll(/([a-z])([A-Z])/g, '$1_$2').toLowerCase().split(/[^a-z0-9]+/).filter(word => word !== '')
 }
 
-/** Levenshtein's distance with one row of memory. */
+/** Returns the Levenshtein distance, keeping only one row of the matrix. */
 export function editDistance (a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, index) => index)
   for (let i = 1; i <= a.length; i++) {

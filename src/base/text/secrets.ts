@@ -1,11 +1,12 @@
 /** Keeps passwords out of error messages and logs. */
 
 /**
- * The patterns do not parse a URL, because the text is often shown for the reason that it is not a valid one.
- * A password may contain any character, also `@`, `/` and `#`, so it extends to the last `@`.
+ * The patterns do not parse a URL, because the text is often shown precisely because it is not a valid URL. A password
+ * may contain any character, including `@`, `/` and `#`, so it extends to the last `@`.
  */
 const secrets: readonly RegExp[] = [
-  // scheme://user:password@host. What looks like a port ends at the next space, so that the rest of a sentence stays.
+  // scheme://user:password@host. If the password looks like a port, the match ends at the next space, so that the rest
+  // of the sentence is not masked.
   /(:\/\/[^\s:/]{0,256}:)(?:(?!\d+(?:[/\s]|$)).{0,1024}|\S{0,1024})(?=@)/g,
   // scheme://token@host
   /(:\/\/)[^\s:/@]{1,1024}(?=@)/g,

@@ -1,11 +1,14 @@
-/** Names that come again and again, such as those of topics and groups, as UTF-8: short ASCII ones are found in a table instead of decoded. */
+/**
+ * Reads and writes UTF-8 names that recur often, such as those of topics and groups. Short ASCII names are looked up in
+ * a cache instead of being decoded.
+ */
 
-/** A power of two. */
+/** The size of the cache, which must be a power of two. */
 const slots = 1024
 const tableBytesMax = 64
 const table: (string | undefined)[] = new Array(slots).fill(undefined)
 
-/** Malformed UTF-8 is read as U+FFFD, as other brokers do: no name that passes the checks on names holds it. */
+/** Malformed UTF-8 is decoded as U+FFFD, as other brokers do. No valid name contains that character. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 
@@ -13,7 +16,7 @@ export function readText (bytes: Uint8Array, start: number, length: number): str
   if (length === 0) return ''
   if (length > tableBytesMax) return decoder.decode(bytes.subarray(start, start + length))
   const last = start + length - 1
-  // Names that are numbered differ in their last two characters.
+  // The hash includes the last two characters, because numbered names differ there.
   const slot = (length * 31 + bytes[start]! * 7 + bytes[start + (length >> 1)]! * 13 + bytes[last]! * 17 +
     bytes[Math.max(last - 1, start)]! * 37) & (slots - 1)
   const known = table[slot]
@@ -23,12 +26,12 @@ export function readText (bytes: Uint8Array, start: number, length: number): str
     if (i === length) return known
   }
   const text = decoder.decode(bytes.subarray(start, start + length))
-  // As many characters as bytes: ASCII, or replacement characters, which equal no byte and so are never found.
+  // Equal lengths mean ASCII or replacement characters. The latter equal no byte, so they never cause a false hit.
   if (text.length === length) table[slot] = text
   return text
 }
 
-/** Writes `text`, for which there is room. @returns where it ends */
+/** Writes `text` at `start` and returns the end position. The caller ensures that it fits. */
 export function writeText (text: string, bytes: Uint8Array, start: number): number {
   const { length } = text
   for (let i = 0; i < length; i++) {

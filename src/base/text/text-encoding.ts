@@ -1,7 +1,7 @@
-/** Text files as people save them: UTF-8, or UTF-16 with a byte-order mark. */
+/** Decodes text files in the encodings that editors save: UTF-8, or UTF-16 with a byte-order mark. */
 export type MarkedEncoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
-/** Returns the encoding that a byte-order mark at the beginning names; undefined without one. */
+/** Returns the encoding that a leading byte-order mark indicates, or undefined if there is no mark. */
 export function markedEncoding (bytes: Uint8Array): MarkedEncoding | undefined {
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return 'utf-8'
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
@@ -10,7 +10,8 @@ export function markedEncoding (bytes: Uint8Array): MarkedEncoding | undefined {
 }
 
 /**
- * Returns the text without its mark, each line ended by \n: a lone \r, as old Macs write it, is no line end to YAML.
+ * Returns the text without its byte-order mark and with all line endings as \n. YAML does not accept the lone \r of old
+ * Macs as a line ending.
  * @throws TypeError  the message names the encoding that the bytes seem to have
  */
 export function decodeText (bytes: Uint8Array): string {

@@ -15,7 +15,8 @@ export type DurationUnit = keyof typeof durationMs
 export type SizeUnit = keyof typeof sizeBytes
 
 /**
- * Milliseconds since 1970: 1973 in this unit, but the year 5138 in seconds. So a time below it, other than 0, was meant in seconds.
+ * The smallest plausible time in milliseconds since 1970. It is 1973 as milliseconds but the year 5138 as seconds, so a
+ * smaller time other than 0 was meant in seconds.
  */
 export const timeMsMin = 1e11
 
@@ -30,14 +31,14 @@ const durationWords: ReadonlyArray<[spellings: RegExp, ms: number]> = [
 ]
 const numberPattern = /^\d+(\.\d+)?$/
 const durationPart = /(\d+(?:\.\d+)?)\s*([a-z]+)(?:(?:,?\s+and\s+|,?\s*)(?=\d)|$)/giy
-/** ISO 8601, as Kafka's tools take it. Its M before the T is months, which this does not match. */
+/** An ISO 8601 duration, as Kafka's tools accept it. An M before the T means months, which this does not match. */
 const isoDuration = /^P(?=.)(\d+W)?(\d+D)?(?:T(?=.)(\d+H)?(\d+M)?(\d+(?:\.\d+)?S)?)?$/i
 
 /**
- * Returns milliseconds, rounded, or undefined when `value` is no duration. Several parts go from the largest unit to
- * the smallest.
+ * Returns rounded milliseconds, or undefined if `value` is not a duration. Several parts must go from the largest unit
+ * to the smallest.
  *
- * @param bare  the unit of a number that has none
+ * @param bare  the unit of a plain number
  */
 export function parseDuration (value: unknown, bare: DurationUnit = 'ms'): number | undefined {
   if (typeof value !== 'string') return scaled(value, durationMs[bare])
@@ -73,9 +74,9 @@ export function retentionWarning (value: unknown): string | undefined {
 }
 
 /**
- * Returns bytes, or undefined when `value` is no size. `K`, `M`, `G`, `T` and `Ki`, `Mi` … mean KiB, MiB and so on.
+ * Returns bytes, or undefined if `value` is not a size. `K`, `M`, `G`, `T` and `Ki`, `Mi` … mean KiB, MiB and so on.
  *
- * @param bare  the unit of a number that has none
+ * @param bare  the unit of a plain number
  */
 export function parseSize (value: unknown, bare: SizeUnit = 'B'): number | undefined {
   if (typeof value !== 'string') return scaled(value, sizeBytes[bare])
@@ -90,9 +91,9 @@ function scaled (value: unknown, scale: number): number | undefined {
   return typeof value === 'number' && Number.isFinite(value) && value >= 0 ? Math.round(value * scale) : undefined
 }
 
-/** `5s`, `90m`: in the largest unit that leaves a whole number, as {@link parseDuration} reads it. */
+/** Formats a duration in the largest unit that divides it, such as `5s` or `90m`, for {@link parseDuration}. */
 export const exactDuration = (ms: number): string => inLargestUnit(ms, durationMs)
-/** `16MiB`, `100MB`: in the largest unit that leaves a whole number, as {@link parseSize} reads it. */
+/** Formats a size in the largest unit that divides it, such as `16MiB` or `100MB`, for {@link parseSize}. */
 export const exactSize = (bytes: number): string => inLargestUnit(bytes, sizeBytes)
 
 function inLargestUnit (value: number, scales: Record<string, number>): string {
@@ -102,7 +103,7 @@ function inLargestUnit (value: number, scales: Record<string, number>): string {
 }
 
 const binaryUnits = ['TiB', 'GiB', 'MiB', 'KiB'] as const
-/** `1.5 GiB`, `640 KiB`, `12 B`: at most one decimal, for people. */
+/** Formats a size for people, with at most one decimal: `1.5 GiB`, `640 KiB`, `12 B`. */
 export function formatBytes (bytes: number): string {
   const unit = binaryUnits.find(name => bytes >= sizeBytes[name])
   return unit === undefined ? `${bytes} B` : `${Number((bytes / sizeBytes[unit]).toFixed(1))} ${unit}`

@@ -1,4 +1,4 @@
-/** The few words of beanstalkd's protocol that a load needs: commands over one connection, answered in their order. */
+/** A minimal beanstalkd client for the benchmark. It uses one connection, on which responses arrive in order. */
 import { connect, type Socket } from 'node:net'
 import type { HostPort } from '../../base/address.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
@@ -12,7 +12,7 @@ const lineEnd = '\r\n'
 
 export class Beanstalk {
   readonly #socket: Socket
-  /** The oldest first; callers have one each. */
+  /** The requests in flight, oldest first. Each caller has one. */
   readonly #waiting: Waiting[] = []
   #input = ''
   #failure: Error | undefined
@@ -31,7 +31,10 @@ export class Beanstalk {
       .on('close', () => this.#fail(new ConnectionError(address, 'ENDED')))
   }
 
-  /** @returns the words of the answer. @throws Error  it does not begin with `wanted` */
+  /**
+   * Sends a command and returns the words of the response.
+   * @throws Error  the response does not begin with `wanted`
+   */
   async request (command: string, wanted: string): Promise<readonly string[]> {
     const words = await new Promise<readonly string[]>((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
@@ -59,7 +62,7 @@ export class Beanstalk {
       const end = this.#input.indexOf(lineEnd)
       if (end === -1) return
       const words = this.#input.slice(0, end).split(' ')
-      // Only this answer has a body behind its line.
+      // RESERVED is the only response here whose line is followed by a body.
       const bodyBytes = words[0] === 'RESERVED' ? Number(words[2]) + lineEnd.length : 0
       if (this.#input.length < end + lineEnd.length + bodyBytes) return
       this.#input = this.#input.slice(end + lineEnd.length + bodyBytes)

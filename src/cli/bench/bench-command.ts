@@ -1,4 +1,4 @@
-/** `ringmq bench`: loads one broker, or two in turn, and prints what came of it. */
+/** `ringmq bench` puts load on one broker, or on two in turn, and prints the results. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { Work } from './load.ts'
@@ -30,10 +30,10 @@ export async function bench ({ config }: Session, work: Work, flags: BenchFlags)
   else printResults(work, results, ratio)
 }
 
-/** One after the other in each round: what else their machine does concerns all of them. */
+/** Alternates between the subjects in each round, so that other load on the machine affects them equally. */
 async function measureAll (subjects: readonly Subject[], options: BenchOptions): Promise<void> {
   const { measure, reach } = await import('./round.ts')
-  // A wrong address is told before anything is measured.
+  // Report a wrong address before measuring anything.
   for (const { brokers } of subjects) await reach(brokers, options)
   const stop = new StopSignal()
   const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, {
@@ -61,7 +61,7 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
   }
 }
 
-/** Of each number its own. */
+/** Returns the median of each field separately. */
 function medianOf (rounds: readonly Measured[]): Measured {
   const names = Object.keys(rounds[0]!) as Array<keyof Measured>
   const median = (name: keyof Measured): number | null =>
@@ -69,7 +69,7 @@ function medianOf (rounds: readonly Measured[]): Measured {
   return Object.fromEntries(names.map(name => [name, median(name)])) as unknown as Measured
 }
 
-/** What was measured. */
+/** Returns the parameters of the run, for the JSON output. */
 function describeOptions (
   {
     load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression },

@@ -1,4 +1,4 @@
-/** `ringmq bench …`: its commands with their flags and help. */
+/** Defines the `ringmq bench` commands, with their flags and help. */
 import type { Command } from 'commander'
 import type { BenchFlags } from './options.ts'
 import type { Work } from './load.ts'
@@ -39,13 +39,13 @@ export function addBenchCommands (program: Command): void {
         })`
       )
   }
-  /** For work with topics. */
+  /** Adds a workload that uses a topic. */
   const addWithTopic = (work: Work, about: string, lines: readonly string[]): Command =>
     add(work, about, lines)
       .option('--partitions <n>', 'partitions of the topic that is made for it, and deleted afterwards (default: 4)')
       .option('--replicas <n>', 'replicas of that topic (default: 1)')
       .option('--acks <who>', 'who must have a batch before it counts: all, 1 or 0 (default: all)')
-  /** For work with many messages in a request. */
+  /** Adds a workload that sends many messages per request. */
   const addWithBatches = (work: Work, about: string, lines: readonly string[]): Command =>
     addWithTopic(work, about, lines)
       .option('--batch <n>', 'messages in a request (default: 100, fewer of large or rare ones)')

@@ -1,6 +1,6 @@
 /**
- * The CPU time that a broker has spent so far, in seconds: that of the process that listens on its port, if it runs on this machine and Linux
- * shows it. RingMQ also tells it on its metrics page.
+ * Reads the CPU time that a broker has used, in seconds. For a local broker on Linux, it comes from /proc for the
+ * process that listens on the port. Otherwise it comes from RingMQ's metrics page.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { formatAddress, type HostPort } from '../../base/address.ts'
@@ -9,7 +9,9 @@ const responseTimeoutMs = 3000
 /** USER_HZ, which is 100 on every architecture of Linux that Node.js runs on. */
 const ticksPerSecond = 100
 
-/** Returns a function that reads the present sum over these brokers; undefined: nobody can say. */
+/**
+ * Returns a function that reads the total CPU time of these brokers, or undefined if it is unavailable for any of them.
+ */
 export async function brokersCpu (addresses: readonly HostPort[]): Promise<(() => Promise<number>) | undefined> {
   const readers = await Promise.all(addresses.map(brokerCpu))
   if (readers.includes(undefined)) return undefined
@@ -51,7 +53,7 @@ function listenerOf ({ host, port }: HostPort): string | undefined {
       ['tcp', 'tcp6'].flatMap(file => readFileSync(`/proc/net/${file}`, 'latin1').split('\n').slice(1)).map(line =>
         line.trim().split(/\s+/)
       )
-        // State 0A is a socket that listens; the ninth field after it names the socket.
+        // State 0A means listening. The field at index 9 is the socket's inode.
         .filter(([, local, , state]) => state === '0A' && parseInt(local!.split(':')[1]!, 16) === port).map(fields =>
           `socket:[${fields[9]}]`
         )
@@ -66,6 +68,6 @@ function holdsOne (pid: string, sockets: ReadonlySet<string>): boolean {
   try {
     return readdirSync(`/proc/${pid}/fd`).some(descriptor => sockets.has(readlinkSync(`/proc/${pid}/fd/${descriptor}`)))
   } catch {
-    return false // it has ended, or belongs to somebody else
+    return false // The process has exited, or belongs to another user.
   }
 }

@@ -1,4 +1,7 @@
-/** Reads partitions from their first message to their end, again and again. Batches are counted, not opened: what is measured is the broker. */
+/**
+ * The consume workload reads partitions from start to end, repeatedly. It counts records from the batch headers without
+ * parsing them, so that it measures the broker rather than the client.
+ */
 import { systemClock } from '../../base/clock.ts'
 import { check } from '../../client/errors/broker-error.ts'
 import { Cluster } from '../../client/cluster/cluster.ts'
@@ -55,7 +58,7 @@ export async function consume (load: ThreadLoad, counts: ThreadCounts): Promise<
   }
 }
 
-/** @returns the messages of whole batches, and the offset behind them; 0 if there is none */
+/** Returns the number of messages in the complete batches, and the offset after them (0 if there is no batch). */
 function walk (records: Uint8Array): { messages: number, next: number } {
   let messages = 0
   let next = 0

@@ -1,19 +1,19 @@
 /**
- * What the threads of a load have done so far, in memory that they share with the command: each thread writes its own row, the command reads
- * all of them while they run. What was done between two readings is their difference.
+ * The counters of the load threads, in memory that they share with the command. Each thread writes its own row, and the
+ * command reads all rows while the threads run. The difference between two readings is the work done in between.
  *
  * ```
- *  stop | messages  bytes  requests by their latency …  | messages  bytes  …
- *         thread 0                                        thread 1
+ *  stop | messages  bytes  latency histogram …  | messages  bytes  …
+ *         thread 0                                thread 1
  * ```
- * Plain reads and writes do: a number that is seen a moment late changes nothing.
+ * No atomics are needed, because a slightly stale value does not affect the result.
  */
 
-/** Latencies fall into classes, each of which is so much above the one before. */
+/** The ratio between consecutive buckets of the latency histogram. */
 const growth = 1.02
-/** Milliseconds, from where on they are told apart. */
+/** The smallest latency that the histogram resolves. */
 const finestMs = 0.001
-/** Up to a quarter of an hour. */
+/** The number of buckets, which covers latencies up to a quarter of an hour. */
 const classes = 1050
 const perThread = 2 + classes
 
@@ -34,7 +34,7 @@ export class ThreadCounts {
     return this.#all[0] !== 0
   }
 
-  /** A request is answered. */
+  /** Records a completed request. */
   add (messages: number, bytes: number, tookMs: number): void {
     const row = this.#row
     row[0]! += messages
@@ -44,7 +44,7 @@ export class ThreadCounts {
   }
 }
 
-/** The sums over all threads at one moment, or between two. */
+/** The totals of all threads at one moment, or the difference between two moments. */
 export class Counted {
   readonly #sums: Float64Array
 
@@ -71,13 +71,13 @@ export class Counted {
     return this.#sums[1]!
   }
 
-  /** Returns the latency in milliseconds that this share of the requests did not exceed, 1 % off at most; 0 without any. */
+  /** Returns the latency in milliseconds at the quantile `share`, accurate to 1 %, or 0 if there were no requests. */
   latency (share: number): number {
     const counts = this.#sums.subarray(2)
     let left = share * counts.reduce((sum, count) => sum + count, 0)
     if (left === 0) return 0
     const index = counts.findIndex(count => (left -= count) <= 0)
-    // The middle of the class.
+    // Use the middle of the bucket.
     return finestMs * growth ** (index - 0.5)
   }
 }

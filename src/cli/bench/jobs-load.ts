@@ -1,4 +1,4 @@
-/** Whole lives of jobs: each connection puts one, reserves one, and deletes it, over beanstalkd's protocol. */
+/** The jobs workload: each connection repeatedly puts, reserves and deletes a job over beanstalkd's protocol. */
 import { systemClock } from '../../base/clock.ts'
 import { Beanstalk } from './beanstalk.ts'
 import type { ThreadCounts } from './counts.ts'

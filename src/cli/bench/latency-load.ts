@@ -1,6 +1,6 @@
 /**
- * How long a message takes from its producer to its consumer, both on this thread: it is sent when its turn comes, alone in its request, and
- * carries the moment when that was due.
+ * The latency workload measures the time from producer to consumer, which both run on this thread. Each message is sent
+ * on schedule in its own request, and contains its scheduled time.
  */
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
@@ -20,7 +20,7 @@ export async function measureLatency (load: ThreadLoad, counts: ThreadCounts): P
   const cluster = new Cluster(load)
   try {
     const { partitions } = await cluster.topic(load.topic)
-    // A partition that two of them read would count each message twice.
+    // Each partition gets only one reader, because two would count each message twice.
     const own = ownConnections(load).filter(index => index < partitions.length)
     await Promise.all(own.flatMap(index => shareOf(partitions, index, load).map(async partition => {
       await Promise.all([

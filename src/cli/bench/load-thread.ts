@@ -1,15 +1,15 @@
-/** What a thread of `ringmq bench` runs: its share of a load, until it is told to stop. Loaded by the thread itself. */
+/** The entry point of a `ringmq bench` thread, which runs its share of the load until it is told to stop. */
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { ThreadCounts } from './counts.ts'
 import type { ThreadLoad } from './load.ts'
 
-/** A connection that failed. Plain data: an error loses its class between threads. */
+/** Describes a failed connection as plain data, because an error loses its class between threads. */
 export interface Cut {
   readonly address: string
   readonly code: string
 }
 
-/** @returns undefined when it was told to stop */
+/** @returns the connection failure, or undefined if the thread was told to stop */
 export async function runLoad (load: ThreadLoad): Promise<Cut | undefined> {
   try {
     await runWork(load)

@@ -4,23 +4,23 @@ import type { Compression } from '../../client/producer/producer-options.ts'
 
 export type Work = 'produce' | 'consume' | 'latency' | 'jobs'
 
-/** Plain data: it is sent to the threads. */
+/** The parameters of a load. They are plain data, because they are sent to the threads. */
 export interface Load {
   readonly work: Work
   readonly brokers: readonly HostPort[]
   readonly timeoutMs: number
   readonly topic: string
   readonly threads: number
-  /** Of all threads together. */
+  /** The total number of connections of all threads. */
   readonly connections: number
-  /** Requests of one connection that are under way. */
+  /** The number of requests in flight on each connection. */
   readonly inFlight: number
   readonly valueBytes: number
-  /** Messages of a request. */
+  /** The number of messages per request. */
   readonly batch: number
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
-  /** Messages a second of all threads together; 0: as fast as the broker answers. */
+  /** The total messages per second of all threads; 0 means as fast as the broker responds. */
   readonly rate: number
 }
 
@@ -29,11 +29,13 @@ export interface ThreadLoad extends Load {
   readonly counts: SharedArrayBuffer
 }
 
-/** The numbers of the connections that this thread has, of all there are. */
+/** Returns the indexes of this thread's connections among those of all threads. */
 export const ownConnections = ({ connections, thread, threads }: ThreadLoad): number[] =>
   Array.from({ length: connections }, (_, index) => index).filter(index => index % threads === thread)
 
-/** What belongs to one connection: an equal part, or one that it shares if there are more connections. */
+/**
+ * Returns a connection's equal share of the items. If there are more connections than items, several share one item.
+ */
 export function shareOf<T> (all: readonly T[], connection: number, { connections }: Load): T[] {
   const own = all.filter((_, index) => index % connections === connection)
   return own.length > 0 ? own : [all[connection % all.length]!]

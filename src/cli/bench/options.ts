@@ -1,4 +1,4 @@
-/** What users say to `ringmq bench`, checked before anything is sent. */
+/** Parses and validates the flags of `ringmq bench` before anything is sent. */
 import type { ClientFlags } from '../client-session.ts'
 import { parseAcks, parseCompression } from '../messages/produce-arguments.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -20,22 +20,22 @@ export interface BenchFlags extends ClientFlags {
 }
 
 export interface BenchOptions {
-  /** But where to, which each round says. */
+  /** The load without its target, which each round fills in. */
   readonly load: Omit<Load, 'brokers' | 'topic'>
   readonly durationMs: number
   readonly rounds: number
   readonly partitions: number
   readonly replicas: number
   readonly jobsPort: number
-  /** The other brokers, if there is something to compare with. */
+  /** The brokers to compare with, if any. */
   readonly compare: readonly HostPort[] | undefined
 }
 
 const durationMsMax = 24 * 3_600_000
-/** Large and rare messages go in smaller batches, unless the user wants something else. */
+/** Caps the default batch for large messages. A low rate also shrinks the default batch, and --batch overrides both. */
 const defaultBatchBytes = 500_000
 const batchBytesMax = 2 ** 26
-/** It carries the moment when it was sent. */
+/** A message of the latency workload contains its scheduled time as a double. */
 const latencyBytesMin = 8
 
 export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number): BenchOptions {
@@ -72,7 +72,7 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
       work,
       timeoutMs,
       threads,
-      // For latency, each partition has a producer and a consumer.
+      // In the latency workload, each partition has a producer and a consumer.
       connections: Math.max(
         threads,
         number('--connections', flags.connections, work === 'latency' ? partitions : threads, 1, 10_000)

@@ -1,4 +1,7 @@
-/** Spreads requests evenly over time. Who is late does not wait, so a slow answer shows in the latency of all requests behind it. */
+/**
+ * Schedules requests at an even rate. A sender that is behind schedule does not wait, so a slow response shows in the
+ * latency of all requests that it delays (no coordinated omission).
+ */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
@@ -12,15 +15,17 @@ export class Pace {
   readonly #everyMs: number
   #nextMs = systemClock.monotonicMs()
 
-  /** @param perSecond  0: without pauses */
+  /** @param perSecond  the rate, or 0 for no pauses */
   constructor (perSecond: number, counts: ThreadCounts) {
     this.#counts = counts
     this.#everyMs = perSecond === 0 ? 0 : 1000 / perSecond
-    // Several of them do not begin at once.
+    // A random phase keeps several senders from starting at the same moment.
     this.#nextMs += this.#everyMs * cryptoRandom.next()
   }
 
-  /** Waits for the next turn. @returns when it was due, on the monotonic clock; undefined: there are no more */
+  /**
+   * Waits for the next request's turn. Returns its scheduled time on the monotonic clock, or undefined after a stop.
+   */
   async turn (): Promise<number | undefined> {
     if (this.#everyMs === 0) return this.#counts.isStopped ? undefined : systemClock.monotonicMs()
     const dueMs = this.#nextMs

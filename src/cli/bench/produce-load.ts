@@ -1,4 +1,4 @@
-/** Sends one and the same batch again and again: made once, so that this program costs as little as it can beside the broker. */
+/** The produce workload sends the same prebuilt batch repeatedly, so that the client uses as little CPU as possible. */
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
 import { check } from '../../client/errors/broker-error.ts'
@@ -45,7 +45,7 @@ export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<
   }
 }
 
-/** Each message has another value, as in life: what repeats in a batch compresses too well. */
+/** Builds a batch in which each value is different, because repeated values would compress unrealistically well. */
 export function batchOf (
   { batch, valueBytes, compression }: Pick<Load, 'batch' | 'valueBytes' | 'compression'>
 ): Uint8Array {

@@ -1,8 +1,9 @@
 /**
- * One round of `ringmq bench` with one broker or cluster.
+ * Runs one round of `ringmq bench` against one broker or cluster.
  *
  * ```
- *  topic made -> [ filled ] -> threads begin -> warm -> |<-- counted: messages, latencies, the brokers' CPU -->| -> threads end -> topic deleted
+ *  create topic -> [ fill ] -> start threads -> warm up -> |<-- measure -->| -> stop threads -> delete topic
+ *                                                      messages, latencies, broker CPU
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
@@ -26,26 +27,26 @@ import type { BenchOptions } from './options.ts'
 export interface Measured {
   readonly messagesPerSecond: number
   readonly bytesPerSecond: number
-  /** Milliseconds. */
+  /** The latency percentiles in milliseconds. */
   readonly p50Ms: number
   readonly p99Ms: number
   readonly p999Ms: number
-  /** That the brokers kept busy; null: nobody can say. */
+  /** The number of cores that the brokers kept busy, or null if that is unknown. */
   readonly cores: number | null
   readonly messagesPerCore: number | null
 }
 
-/** Told now and then how far it is: from 0 to 1, and messages a second. */
+/** Called periodically with the progress from 0 to 1 and the current rate. */
 export type OnProgress = (share: number, messagesPerSecond: number) => void
 
 const warmUpMs = 2000
 const checkIntervalMs = 250
-/** What consumers read. */
+/** The number of messages that are written before the consume workload starts. */
 const filledMessages = 1_000_000
 const filledBytesMax = 2 ** 28
-/** With small batches, so many messages would take minutes. */
+/** Limits the time of the fill, which would take minutes with small batches. */
 const fillMsMax = 5000
-/** Of each partition. */
+/** The retention size of each partition. */
 const keptBytes = 2 ** 30
 /** A little below Kafka's default of max.message.bytes. */
 const defaultBatchBytesMax = 1_000_000
@@ -61,7 +62,7 @@ export async function measure (
   if (load.work === 'jobs') return await run(load, brokers, options.durationMs, onProgress, signal)
   const cluster = new Cluster(load)
   try {
-    // Whoever cannot be reached has no topic to delete.
+    // Connect first, so that an unreachable broker does not also cause a failed attempt to delete the topic.
     await cluster.any()
     try {
       await cluster.createTopic(load.topic, options.partitions, options.replicas, settingsFor(load))
@@ -77,14 +78,14 @@ export async function measure (
   }
 }
 
-/** @throws  nobody is there. An error of a thread would say less */
+/** Checks that the brokers are reachable. A failure here gives a clearer error than one in a load thread. */
 export async function reach (brokers: readonly HostPort[], { load: { work, timeoutMs } }: BenchOptions): Promise<void> {
   if (work === 'jobs') {
     const queue = new Beanstalk(brokers[0]!, timeoutMs)
     await queue.request('use default', 'USING').finally(() => queue.close())
   } else {
     const cluster = new Cluster({ brokers, timeoutMs })
-    // A port of another protocol accepts connections, too.
+    // Send a request, because a port that serves another protocol also accepts connections.
     await cluster.any().then(async connection => await connection.request(describeCluster, 0, {})).finally(() =>
       cluster.close()
     )
@@ -101,7 +102,9 @@ function tellLeft ({ topic, brokers }: Load, error: unknown): void {
   )
 }
 
-/** What was only written to be measured must not fill the disk, and a batch that the user wants is one that the topic takes. */
+/**
+ * Returns topic settings that keep the benchmark's data from filling the disk and that allow the requested batch size.
+ */
 function settingsFor ({ work, batch, valueBytes }: Load): Array<{ name: string, value: string }> {
   const batchBytes = batch * (valueBytes + recordOverheadMax)
   return [
@@ -177,7 +180,7 @@ function failureOf ({ address, code }: Cut, timeoutMs: number): CliError {
     )
 }
 
-/** Runs a load on threads of its own while `watch` does. The first failure of any of them ends all. */
+/** Runs a load on its own threads until `watch` settles. The first failure of any thread ends all of them. */
 async function withThreads<T> (
   load: Load,
   signal: AbortSignal,
@@ -193,7 +196,7 @@ async function withThreads<T> (
     if (cut !== undefined) throw failureOf(cut, timeoutMs)
   }))
   try {
-    // They end only when they are told to, or by a failure.
+    // The threads end only when they are told to stop, or when they fail.
     return await Promise.race([
       watch(counts, AbortSignal.any([signal, ended.signal])),
       loads.then(() => {
@@ -203,7 +206,7 @@ async function withThreads<T> (
   } finally {
     ended.abort()
     stopThreads(counts)
-    // What is under way gets its answer, so that nothing is left half done.
+    // Wait for the requests in flight, so that no work is left half done.
     await Promise.race([loads.catch(() => {}), setTimeout(timeoutMs, undefined, { ref: false })])
     await offload.close()
   }

@@ -1,4 +1,4 @@
-/** Values that look like the JSON of applications, which compresses to about a third. */
+/** Generates values that resemble application JSON and compress to about a third of their size. */
 import { cryptoRandom, seededRandom } from '../../base/prng.ts'
 
 const words = [

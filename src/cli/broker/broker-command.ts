@@ -1,4 +1,4 @@
-/** broker: starts one in this process, says what to try next, and stops it on a signal. */
+/** `ringmq broker` starts a broker in this process, suggests commands to try, and stops the broker on a signal. */
 import { resolve } from 'node:path'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -22,11 +22,11 @@ import { onStopSignal } from '../terminal/stop-signal.ts'
 import { version } from '../../base/package-version.ts'
 import { programName } from '../command-line.ts'
 
-/** A stop that makes no progress for this long ends the process. */
+/** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
-/** After the first seconds, in which a restarted broker has other work to do. */
+/** Startup garbage is collected after the first seconds, in which a restarted broker is busy. */
 const garbageAfterMs = 2000
-/** One Ctrl-C may arrive twice: from the terminal, and again from npm, which hands it on. */
+/** One Ctrl-C may arrive twice: from the terminal, and again from npm, which forwards it. */
 const sameSignalMs = 500
 
 export function addBrokerFlags (command: Command): Command {
@@ -46,16 +46,19 @@ export function addBrokerFlags (command: Command): Command {
   return command
 }
 
-/** Flags as commander gives them, by camel-cased names. */
+/** The flags as commander parses them, by camel-case name. */
 export type BrokerFlags = Readonly<Record<string, unknown>>
 
-/** The settings among the flags, by name. */
+/** Returns the settings that were given as flags. */
 export function givenFlags (flags: BrokerFlags): Array<[name: SettingName, value: unknown]> {
   return settingNames.map(name => [name, flags[camelCase(settingFlag(name).slice(2))]] as [SettingName, unknown])
     .filter(([, value]) => value !== undefined)
 }
 
-/** What a broker with these flags would start with, here. @throws ConfigError */
+/**
+ * Returns the configuration that a broker with these flags would use in the current environment.
+ * @throws ConfigError
+ */
 export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefined): LoadedConfig {
   return loadConfig({ flags: Object.fromEntries(givenFlags(flags)), environment: process.env, file })
 }
@@ -66,14 +69,15 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined
   )
   for (const warning of warnings) console.error(`ringmq: ${warning}`)
-  // The system does not end the first process of a container by a signal for which it has no listener.
+  // PID 1 in a container ignores signals that it has no handler for, so startup needs one.
   const allowSignals = onStopSignal(code => process.exit(code))
   const { startBroker } = await import('../../broker/broker.ts')
-  // A thread that cannot be ended would keep its partitions down: a service manager starts the process anew.
+  // A thread that cannot be terminated would keep its partitions offline. Kill the process, so that a service manager
+  // restarts it.
   const onStuck = (): void => {
     process.kill(process.pid, 'SIGKILL')
   }
-  // Otherwise the log lines themselves are on the terminal.
+  // Startup progress is printed only if the log goes to a file. Otherwise the log lines already show it.
   const logsToFile = config.logDir !== '' || config.loggingFile !== ''
   const onStartNews = (text: string): void => console.error(`ringmq: ${text}`)
   let late: NodeJS.Timeout | undefined
@@ -94,7 +98,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   }).catch((error: NodeJS.ErrnoException) => {
     throw startFailure(error, config)
   })
-  // Before anybody can know that it runs: who reads that it is ready may stop it at once.
+  // Install the handlers before printing the banner, because a script may send a signal as soon as it reads "ready".
   const stopped = closeOnSignal(async () => {
     late = setTimeout(() => {
       console.error(
@@ -114,8 +118,8 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
 }
 
 /**
- * Stops the broker at the first SIGTERM, SIGINT or SIGHUP (its terminal was closed), and resolves when it has stopped. A second SIGTERM
- * or SIGINT ends the process at once.
+ * Stops the broker at the first SIGTERM, SIGINT or SIGHUP (its terminal was closed), and resolves when it has stopped.
+ * A second SIGTERM or SIGINT ends the process at once.
  */
 function closeOnSignal (close: () => Promise<void>): Promise<void> {
   return new Promise((resolve, reject) => {

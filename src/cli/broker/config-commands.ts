@@ -1,4 +1,4 @@
-/** config check and config show: what a file says, and what a broker or a client would work with here. */
+/** `config check` validates a file, and `config show` prints the effective settings of a broker or a client. */
 import { clientSettings, loadClient } from '../../base/config/client-config.ts'
 import { settingFlag, settings } from '../../base/config/config.ts'
 import { isClientFile } from '../../base/config/config-file.ts'
@@ -14,11 +14,11 @@ interface Loaded {
   readonly owner: 'broker' | 'client'
   readonly settings: Readonly<Record<string, Setting>>
   readonly config: Readonly<Record<string, unknown>>
-  /** By name, where from. */
+  /** The source of each setting that was given, by setting name. */
   readonly given: ReadonlyMap<string, string>
 }
 
-/** @throws ConfigError  with all mistakes in the file */
+/** @throws ConfigError  lists all errors in the file */
 export function checkConfig (path: string, flags: BrokerFlags): void {
   printLine(`${path} is a valid configuration of a ${load(path, flags).owner}`)
 }
@@ -54,7 +54,7 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   return loaded
 }
 
-/** The value as a file may have it. */
+/** Formats a value as it could be written in a configuration file. */
 function asWritten (value: unknown, unit: Setting['unit']): string {
   if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
   return unit === 'ms' ? exactDuration(value) : exactSize(value)

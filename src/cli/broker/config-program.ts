@@ -1,4 +1,4 @@
-/** `ringmq config …`: its commands with their flags and help. */
+/** Defines the `ringmq config` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addBrokerFlags, type BrokerFlags } from './broker-command.ts'
 import { examples } from '../help.ts'

@@ -1,4 +1,4 @@
-/** cluster status, add, drain, move, transfer-leader, remove: what an operator does with the brokers of a cluster. */
+/** Implements `cluster status`, `add`, `drain`, `move`, `transfer-leader`, `upgrade` and `remove`. */
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, type Placed } from '../../client/admin/cluster-admin.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { featureRange } from '../../base/versions.ts'
@@ -16,11 +16,11 @@ export interface ClusterFlags extends ClientFlags {
   readonly to?: string
   readonly dryRun?: boolean
   readonly wait?: boolean
-  /** Of the commands that can wait. */
+  /** The longest wait, for the commands that have --wait. */
   readonly waitTimeout: string
   readonly undo?: boolean
   readonly cancel?: boolean
-  /** Brokers are named by their numbers, or by their names, alone. */
+  /** `id` and `name` make broker arguments match only ids or only names. */
   readonly id?: boolean
   readonly name?: boolean
 }
@@ -37,7 +37,7 @@ export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Pr
   )
 }
 
-/** A broker joins by itself when it starts; this gives it its share of what is there already. */
+/** Moves a fair share of the existing replicas to a broker. The broker has already joined by itself when it started. */
 export async function addBroker (session: Session, flags: ClusterFlags, name: string): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
   const status = await admin.status()
@@ -57,7 +57,10 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   await execute(session, admin, moves, flags)
 }
 
-/** The controller empties the broker a few partitions at a time, whether or not somebody waits, and keeps new ones from it. */
+/**
+ * Starts a drain. The controller moves a few partitions at a time and places no new ones on the broker, whether or not
+ * this command waits.
+ */
 export async function drainBroker ({ cluster, config }: Session, flags: ClusterFlags, name: string): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const status = await admin.status()
@@ -131,7 +134,7 @@ export async function movePartition (
   if (flags.dryRun !== true) await execute(session, admin, moves, flags, true)
 }
 
-/** Makes a replica the preferred leader, so that the balancing of leaders lets it lead on, and has it elected. */
+/** Makes a replica the preferred leader, so that leader balancing does not undo the transfer, and then elects it. */
 export async function transferLeader (
   { cluster, config }: Session,
   flags: ClusterFlags,
@@ -181,11 +184,14 @@ export async function removeBroker ({ cluster }: Session, flags: ClusterFlags, n
   printResult(flags, `removed broker ${nameOf(nodeId, status.brokers)}`)
 }
 
-/** The controller raises the level without being asked when all brokers are upgraded: this tells whether it has, or which broker is in the way. */
+/**
+ * Raises the feature level, or reports which broker prevents that. The controller also raises the level by itself once
+ * all brokers are upgraded.
+ */
 export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const { featureLevel } = await admin.status()
-  // A program older than the cluster has nothing to ask for.
+  // If this program is older than the cluster, there is no higher level to request.
   const level = Math.max(featureLevel, featureRange.max)
   if (level > featureLevel) await admin.raiseLevel(level, flags.dryRun === true)
   const isPossible = flags.dryRun === true && level > featureLevel
@@ -200,7 +206,7 @@ async function presentPlaces (admin: ClusterAdmin): Promise<Placed[]> {
   return await admin.placed(await admin.moving())
 }
 
-/** Brokers that may be given replicas, and `added`, whatever it is about to do. */
+/** Returns the brokers that may receive replicas. `added` is always included, even if it is draining or stopping. */
 function usable ({ brokers }: ClusterStatus, added?: number): PlanBroker[] {
   return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving))
     .map(({ nodeId, rack }) => ({ id: nodeId, rack }))
@@ -214,7 +220,7 @@ function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], .
   }
 }
 
-/** With --json the plan is all that stdout gets. */
+/** Prints the plan. With --json, the plan is the only output on stdout. */
 function announce (moves: readonly Move[], flags: ClusterFlags, headline: string): void {
   if (flags.json === true) return console.log(JSON.stringify({ moves: planAsJson(moves) }))
   printLine(headline)
@@ -242,7 +248,10 @@ async function execute (
   printResult(flags, `moved ${plural(moves.length, 'partition')}`)
 }
 
-/** Finds a broker by its number or its `node_id`. @throws CliError  there is none, or one has it as number and another as name */
+/**
+ * Finds a broker by its numeric id or its `node_id`.
+ * @throws CliError  no broker matches, or the text is the id of one broker and the name of another
+ */
 function findBroker (
   { brokers }: ClusterStatus,
   text: string,
@@ -269,7 +278,7 @@ function findBroker (
   )
 }
 
-/** How to name a broker in a command so that it cannot be taken for another. */
+/** Returns the arguments that identify a broker unambiguously in a suggested command. */
 function wordFor (nodeId: number, { brokers }: ClusterStatus): string {
   return brokers.some(other => other.nodeId !== nodeId && other.name === String(nodeId))
     ? `--id ${nodeId}`

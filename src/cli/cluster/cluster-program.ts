@@ -1,4 +1,4 @@
-/** `ringmq cluster …`: its commands with their flags and help. */
+/** Defines the `ringmq cluster` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import type { ClusterFlags } from './cluster-commands.ts'

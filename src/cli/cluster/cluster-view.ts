@@ -1,11 +1,11 @@
-/** How `cluster status` looks: for people in tables, for programs as JSON. */
+/** Formats the output of `cluster status` as tables or as JSON. */
 import { formatAddress } from '../../base/address.ts'
 import { printable } from '../../base/text/printable.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
 import type { Assignment, Move } from './reassignment-plan.ts'
 import { plural, Table } from '../terminal/table.ts'
 
-/** Partitions that are listed one by one; the number of the others is told. */
+/** The maximum number of partitions in a table. Further ones are only counted. */
 const rowsMax = 50
 
 interface Partitions {
@@ -13,7 +13,7 @@ interface Partitions {
   readonly moving: readonly Moving[]
 }
 
-/** Partitions that have replicas which are not in sync. */
+/** Returns the partitions that have a replica which is not in sync. */
 export function underReplicated (placed: readonly Placed[]): Placed[] {
   return placed.filter(({ replicas, inSync }) => replicas.some(id => !inSync.includes(id)))
 }

@@ -1,6 +1,7 @@
 /**
- * Which replicas go where when a broker joins or leaves: as few moves as possible, an even load, no two replicas of a partition on
- * one broker, and on as many racks as before. Pure functions of the present assignment; the same input gives the same plan.
+ * Plans the reassignments for a broker that joins or leaves. A plan moves as few replicas as possible, evens out the
+ * load, never puts two replicas of a partition on one broker, and keeps the number of racks. The functions are pure:
+ * the same assignment gives the same plan.
  */
 export interface PlanBroker {
   readonly id: number
@@ -10,24 +11,25 @@ export interface PlanBroker {
 export interface Assignment {
   readonly topic: string
   readonly partition: number
-  /** The preferred leader first. */
+  /** The replicas, with the preferred leader first. */
   readonly replicas: readonly number[]
 }
 
 export interface Move extends Assignment {
-  /** What `replicas` were. */
+  /** The replicas before the move. */
   readonly from: readonly number[]
 }
 
-/** The plan cannot be: the message says why. */
+/** No valid plan exists. The message says why. */
 export class PlanError extends Error {
   override name = 'PlanError'
 }
 
 /**
- * Gives a broker its fair share: from those that hold most, until none holds more than one replica above it.
+ * Gives a broker its fair share of replicas. They are taken from the most loaded brokers, until no broker has more than
+ * one replica above the new broker's count.
  *
- * @param brokers  all that may hold replicas, `added` among them
+ * @param brokers  all brokers that may hold replicas, including `added`
  */
 export function planAdd (assignments: readonly Assignment[], brokers: readonly PlanBroker[], added: number): Move[] {
   const loads = new Loads(assignments, brokers)
@@ -49,7 +51,10 @@ interface Transfer {
   readonly from: number
 }
 
-/** The replica that helps most: of the broker that holds most, and one that leads while the new broker leads little. */
+/**
+ * Picks the best replica to move. It comes from the most loaded broker, and is a preferred leader as long as the new
+ * broker has less than its share of leaders.
+ */
 function bestTransfer (waiting: Iterable<Assignment>, loads: Loads, added: number): Transfer | undefined {
   const wantsLeaders = loads.leaders(added) < loads.leaderShare
   let best: Transfer | undefined
@@ -69,10 +74,10 @@ function bestTransfer (waiting: Iterable<Assignment>, loads: Loads, added: numbe
 }
 
 /**
- * Takes everything from a broker: each of its replicas goes to the broker that holds least and has none of the partition.
+ * Moves all replicas off a broker. Each goes to the least loaded broker that has no replica of that partition.
  *
- * @param brokers  all that may hold replicas, without `drained`
- * @throws PlanError  a partition has as many replicas as there would be brokers
+ * @param brokers  all brokers that may hold replicas, without `drained`
+ * @throws PlanError  every remaining broker already has a replica of some partition
  */
 export function planDrain (
   assignments: readonly Assignment[],
@@ -94,12 +99,13 @@ export function planDrain (
   })
   const choose = (place: typeof places[number]): number =>
     place.allowed.reduce((best, id) => isHigher(rankOf(best, place, loads), rankOf(id, place, loads)) ? id : best)
-  // Who has the least choice chooses first.
+  // The partitions with the fewest candidates choose first.
   for (const place of places.toSorted((a, b) => a.allowed.length - b.allowed.length)) {
     place.to = choose(place)
     loads.add(place.to, 1, place.leads)
   }
-  // Then each chooses again, knowing of the others, as long as that makes it more even: each time the sum of the squares falls.
+  // Each partition then chooses again, given the others' choices, until no choice improves. This terminates, because
+  // each change reduces the rack conflicts or the sum of the squared loads.
   for (let changed = true; changed;) {
     changed = false
     for (const place of places) {
@@ -119,7 +125,7 @@ export function planDrain (
   return places.map(({ assignment, to }) => moveOf(assignment, drained, to))
 }
 
-/** The lower, the better a broker is to take a replica: first of all on a rack of its own. */
+/** Ranks a broker as the target of a replica; lower is better. Avoiding a rack conflict comes first. */
 function rankOf (
   id: number,
   { others, leads }: { readonly others: readonly number[], readonly leads: boolean },
@@ -133,16 +139,18 @@ function isHigher (a: readonly number[], b: readonly number[]): boolean {
   return at >= 0 && a[at]! > b[at]!
 }
 
-/** The new replica takes the old one's place in the order: the preferred leader stays, unless it is the one that goes. */
+/**
+ * The new replica takes the old one's position, so the preferred leader changes only if it is the replica that moves.
+ */
 function moveOf ({ topic, partition, replicas }: Assignment, from: number, to: number): Move {
   return { topic, partition, from: replicas, replicas: replicas.map(id => id === from ? to : id) }
 }
 
-/** What each broker holds, while a plan is made. */
+/** Tracks the replica and leader counts of each broker while a plan is built. */
 class Loads {
-  /** Of all replicas on these brokers; what others hold stays there. */
+  /** The number of replicas on the plan's brokers. Replicas on other brokers do not move. */
   readonly total: number
-  /** Partitions that each broker would be the preferred leader of. */
+  /** The number of partitions for which each broker would be the preferred leader in an even distribution. */
   readonly leaderShare: number
   readonly #replicas = new Map<number, number>()
   readonly #leaders = new Map<number, number>()
@@ -157,7 +165,7 @@ class Loads {
     this.leaderShare = Math.floor(assignments.length / brokers.length)
   }
 
-  /** Whether it is one of the brokers that the plan is about. */
+  /** Whether the broker is one of the plan's brokers. */
   knows (id: number): boolean {
     return this.#racks.has(id)
   }
@@ -170,7 +178,7 @@ class Loads {
     return this.#leaders.get(id) ?? 0
   }
 
-  /** How many of `others` stand in the same rack. A broker that names none stands alone. */
+  /** Counts the brokers in `others` that share this broker's rack. A broker without a rack has no conflicts. */
   conflicts (id: number, others: readonly number[]): number {
     const rack = this.#racks.get(id) ?? null
     return rack === null ? 0 : others.filter(other => this.#racks.get(other) === rack).length

@@ -1,4 +1,4 @@
-/** Waiting, with a bar where somebody watches, for work that a cluster does by itself. */
+/** Waits for background work of the cluster, and shows a progress bar on a terminal. */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/text/units.ts'
@@ -11,16 +11,16 @@ const pollMs = 500
 
 export interface WaitOptions {
   readonly waitTimeout: string
-  /** Within this somebody must answer. */
+  /** The time within which a broker must respond to each poll. */
   readonly timeoutMs: number
   readonly brokers: readonly string[]
 }
 
 /**
- * Resolves when `left` says 0. Brokers that come and go meanwhile do not matter.
+ * Polls `left` until it returns 0. Failed polls are retried, so brokers may restart in the meantime.
  *
- * @param total  what `left` says when nothing is done yet; 0: what it says first
- * @throws CliError  the time is up; the cluster goes on all the same
+ * @param total  the value of `left` before any work is done, or 0 to use its first result
+ * @throws CliError  the wait timed out; the cluster continues the work
  */
 export async function waitUntilNone (
   left: () => Promise<number>,

@@ -1,4 +1,4 @@
-/** `ringmq completion SHELL`: prints what lets a shell complete this program's commands. */
+/** `ringmq completion SHELL` prints a completion script for the shell. */
 import { Argument, type Command } from 'commander'
 import { examples } from '../help.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Scripts by which shells complete the program's commands. Each finds out which command the line has so far, passing over flags with their
- * values, and offers what can follow. Topics are asked of the cluster.
+ * Generates the shell completion scripts. Each script determines the command typed so far, skipping flags and their
+ * values, and offers the words that can follow. Topic names are fetched from the cluster.
  */
 import type { Command } from 'commander'
 import { type Place, placesIn, type Word } from './completion-words.ts'
@@ -14,7 +14,7 @@ export function completionScript (program: Command, shell: Shell): string {
   ])
 }
 
-/** @param valued  all flags that have a value */
+/** @param valued  all flags that take a value */
 const scripts: Readonly<Record<Shell, (places: readonly Place[], valued: readonly string[]) => string>> = {
   bash: (places, valued) => `# Completes ringmq in bash.
 _ringmq () {
@@ -118,7 +118,7 @@ ${
 }`
 }
 
-/** The first second is enough for a cluster that is there. */
+/** A reachable cluster responds within a second, so completion waits no longer. */
 const askTopics = 'list-topics --json --timeout 1s'
 const topicNames = 'sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
 
@@ -126,11 +126,11 @@ const texts = (words: readonly Word[]): string => words.map(({ text }) => text).
 const described = (words: readonly Word[]): string =>
   words.map(({ text, about }) => quoted(`${text}:${about}`)).join(' ')
 
-/** Every command with the one that it belongs to, if any: `' topic'`, `'topic list'`. */
+/** Returns each command prefixed by its group and a space, quoted for the shell: `' topic'`, `'topic list'`. */
 const steps = (places: readonly Place[]): string[] =>
   places.filter(({ command }) => command !== '').map(({ command }) =>
     `'${command.includes(' ') ? command : ` ${command}`}'`
   )
 
-/** @param quote  how a quote is written within quotes */
+/** @param quote  the shell's escape for a single quote inside single quotes */
 const quoted = (text: string, quote = "'\\''"): string => `'${text.replaceAll("'", quote)}'`

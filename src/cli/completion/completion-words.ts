@@ -1,4 +1,4 @@
-/** What can be typed at each place of the command line, taken from the program's own commands. */
+/** Derives the completions for each position of the command line from the program's command definitions. */
 import type { Command } from 'commander'
 
 export interface Word {
@@ -10,9 +10,9 @@ export interface Flag extends Word {
 }
 
 export interface Place {
-  /** The commands before it, such as `topic list`; empty at the beginning. */
+  /** The command typed so far, such as `topic list`. It is empty at the start of the line. */
   readonly command: string
-  /** What can follow: commands, or the values of an argument. */
+  /** The subcommands or argument values that can follow. */
   readonly words: readonly Word[]
   readonly flags: readonly Flag[]
 }

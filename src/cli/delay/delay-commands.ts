@@ -1,4 +1,4 @@
-/** delay send, query, cancel, reschedule, list, stats, why: what users and operators do with delayed messages. */
+/** Implements `delay send`, `query`, `cancel`, `reschedule`, `list`, `stats` and `why`. */
 import { systemClock } from '../../base/clock.ts'
 import { delayLevels } from '../../base/domain/delay-levels.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
@@ -34,7 +34,7 @@ interface Opened {
 
 const defaultCount = 100
 
-/** A cluster that does not answer at all is told at once, rather than after all retries. */
+/** Contacts the cluster first, so that an unreachable one is reported at once rather than after all retries. */
 async function open ({ cluster }: Session): Promise<Opened> {
   await cluster.brokers()
   const { delayed, router } = clientOn(cluster)
@@ -68,7 +68,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
     : afterMs !== undefined
     ? await producer.produceDelayedAfter(message, afterMs, options)
     : await producer.produceDelayed(message, number as DelayLevel, options)
-  // With a misspelt name nobody would notice until the message is due.
+  // Without this note, a misspelt topic name would go unnoticed until the message is due.
   if (isNew) printNote(`there was no topic ${topic}: the broker made it`)
   show([await producer.query(id)], json)
 }
@@ -173,7 +173,7 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
   }
 }
 
-/** The messages that a command is about. */
+/** Returns the messages that the arguments identify, by id or by idempotency key. */
 function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly string[]): MessageName[] {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
@@ -197,7 +197,7 @@ function show (messages: readonly DelayedMessage[], json: boolean | undefined): 
   for (const message of messages) printLine(messageAsText(message, systemClock.wallMs()))
 }
 
-/** @throws CliError  for those that could not be changed any more */
+/** @throws CliError  some messages could no longer be changed */
 function showChanged (
   messages: readonly DelayedMessage[],
   wanted: 'waiting' | 'cancelled',

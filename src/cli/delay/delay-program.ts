@@ -1,4 +1,4 @@
-/** `ringmq delay …`: its commands with their flags and help. */
+/** Defines the `ringmq delay` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { collect } from '../client-session.ts'

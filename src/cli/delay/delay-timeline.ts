@@ -1,4 +1,4 @@
-/** delay why: what the cluster still knows of one message, and what that means. */
+/** `delay why` collects and explains what the cluster still knows about one message. */
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import type { Cluster, TopicInfo } from '../../client/cluster/cluster.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
@@ -6,12 +6,12 @@ import { parseMessageId } from '../../client/delayed/message-id.ts'
 import { messagesIn, readBatches, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { spanAsText } from '../terminal/times.ts'
 
-/** Below this a delivery is on time: messages leave in batches. */
+/** A delivery counts as late only above this time, because messages are delivered in batches. */
 const lateMsMin = 1000
-/** Of a delivered message: when its producer made it. */
+/** The header of a delivered message that holds the time at which its producer created it. */
 const createdHeader = 'ringmq-created-at'
 
-/** Returns a line for each thing that is known, besides the message's state. */
+/** Returns one line for each known fact about the message, other than its state. */
 export async function timelineOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
   const { id, topic: name, state, due, deliveredOffset } = message
   if (id === null) return ['an own id finds its message only while that waits: the id that the producer got tells more']
@@ -77,7 +77,7 @@ async function otherMessageAt (
   ]
 }
 
-/** Returns undefined if there is none at exactly that offset. */
+/** Returns the message at exactly this offset, or undefined if there is none. */
 async function messageAt (
   cluster: Cluster,
   topic: TopicInfo,

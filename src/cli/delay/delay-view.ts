@@ -1,4 +1,4 @@
-/** How the `delay` commands show messages and counts to people. */
+/** Formats messages and counts for the `delay` commands. */
 import { formatBytes } from '../../base/text/units.ts'
 import type { PartitionTotals } from '../../client/delayed/delayed-list.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
@@ -7,7 +7,7 @@ import { spanAsText } from '../terminal/times.ts'
 
 const unknown = '-'
 
-/** One line that says what became of a message. */
+/** Describes the state or outcome of a message in one line. */
 export function messageAsText (
   { id, ownId, topic, partition, state, due, deliveredOffset }: DelayedMessage,
   nowMs: number

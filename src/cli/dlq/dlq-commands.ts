@@ -1,4 +1,4 @@
-/** dlq list, show, redrive, drop: what an operator does with messages that consumers have given up. */
+/** Implements `dlq list`, `show`, `redrive` and `drop`, for messages that consumers have given up on. */
 import { systemClock } from '../../base/clock.ts'
 import { clientOn } from '../../client/open-client.ts'
 import { DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
@@ -114,7 +114,10 @@ async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<
   )
 }
 
-/** @throws CliError unless the flags mean one topic and one group */
+/**
+ * Returns the single match.
+ * @throws CliError  the flags do not select exactly one topic and group
+ */
 function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
   if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
   if (found.length === 1) return found[0]!

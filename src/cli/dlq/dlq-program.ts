@@ -1,4 +1,4 @@
-/** `ringmq dlq …`: its commands with their flags and help. */
+/** Defines the `ringmq dlq` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 

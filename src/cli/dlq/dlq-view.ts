@@ -1,4 +1,4 @@
-/** How the `dlq` commands show dead letters. */
+/** Formats dead letters for the `dlq` commands. */
 import type { DeadLetter } from '../../client/retries/failed-message.ts'
 import { bytesAsJson } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
@@ -7,7 +7,7 @@ import { spanAsText } from '../terminal/times.ts'
 export interface LetterCount {
   readonly topic: string
   readonly group: string
-  /** The topic that holds them. */
+  /** The name of the dead-letter topic. */
   readonly deadLetters: string
   readonly count: number
   readonly lastFailure: Date | null
@@ -42,7 +42,7 @@ export function lettersAsText (letters: readonly DeadLetter[], nowMs: number): s
   return table.toString()
 }
 
-/** Lines. */
+/** Returns the lines that describe one dead letter in full. */
 export function letterAsText (
   { id, topic, partition, offset, timestamp, key, value, headers, attempts, error, firstFailure, lastFailure }:
     DeadLetter

@@ -1,4 +1,4 @@
-/** group list, describe, reset-offsets, delete: what an operator does with consumer groups. */
+/** Implements `group list`, `describe`, `reset-offsets` and `delete`. */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { suggestion } from '../../base/text/nearest.ts'
@@ -31,7 +31,7 @@ export interface GroupFlags extends Omit<ClientFlags, 'topic'>, TargetFlags {
   readonly execute?: boolean
 }
 
-/** Of both protocols. */
+/** The group states of both the classic and the consumer protocol. */
 const states = ['Empty', 'Stable', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'Dead']
 
 export async function listGroups ({ config, cluster }: Session, { state = [], json }: GroupFlags): Promise<void> {
@@ -70,7 +70,7 @@ export async function describeGroups (session: Session, { group: names = [], jso
   console.log(shown.map(({ group, lag }) => groupAsText(group, lag)).join('\n\n'))
 }
 
-/** What the group has committed, and what its members read without having committed anything yet. */
+/** Returns the group's committed offsets, and the assigned partitions that have no committed offset yet. */
 function positionsOf ({ members = [] }: Group, offsets: readonly GroupOffset[]): Position[] {
   const positions = new Map<string, Position>()
   for (const { topic, partitions } of members.flatMap(({ assignment = [] }) => assignment)) {
@@ -127,7 +127,7 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   )
 }
 
-/** @param skipsGone  partitions that do not exist any more are left out instead of refused */
+/** @param skipsGone  whether partitions that no longer exist are skipped instead of causing an error */
 async function partitionsToReset (
   { cluster, config }: Session,
   choices: readonly TopicChoice[],
@@ -195,7 +195,7 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
   printResult(flags, `deleted group ${name}`)
 }
 
-/** Members may be there as long as they do not read the topics. Returns what was done. */
+/** Deletes committed offsets and returns a summary. The group may have members, unless they subscribe to the topics. */
 async function deleteOffsets (
   session: Session,
   admin: GroupAdmin,
@@ -272,7 +272,7 @@ const stopFirst = ({ config }: Session, name: string, purpose: string): string =
     commandLine(`group describe --group ${shellWord(name)}`, config.brokerAddrs)
   }`
 
-/** How brokers refuse what only a group without members allows. */
+/** The errors with which brokers reject an operation that requires an empty group. */
 const memberErrors = [
   'NON_EMPTY_GROUP',
   'UNKNOWN_MEMBER_ID',
@@ -281,7 +281,7 @@ const memberErrors = [
   'STALE_MEMBER_EPOCH'
 ]
 
-/** Runs what needs a group without members. */
+/** Runs an operation that requires an empty group, and explains the error if a member has joined in the meantime. */
 async function withoutMembers (
   session: Session,
   name: string,

@@ -1,4 +1,4 @@
-/** `ringmq group …`: its commands with their flags and help. */
+/** Defines the `ringmq group` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addConnectionFlags, collect, type Session, withSession } from '../client-session.ts'
 import type { GroupFlags } from './group-commands.ts'
@@ -20,7 +20,7 @@ export function addGroupCommands (program: Command): void {
       .option('--json', 'JSON instead of tables')
       .addHelpText('after', examples(...lines.map(line => `group ${name} ${line}`.trimEnd())))
       .action(async (flags: GroupFlags) => {
-        // Here --topic can name several topics; the settings that all commands share know one.
+        // --topic is repeatable here, but the shared client settings hold only one topic, so it is not passed to them.
         const { topic, ...shared } = flags
         await withSession(
           `group ${name}`,

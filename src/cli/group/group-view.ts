@@ -1,4 +1,4 @@
-/** How the `group` commands show groups: for people in tables, for programs as JSON. */
+/** Formats groups for the `group` commands, as tables or as JSON. */
 import { formatAddress } from '../../base/address.ts'
 import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
@@ -8,7 +8,7 @@ import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
 import type { Change } from './offset-reset.ts'
 import { plural, Table } from '../terminal/table.ts'
 
-/** Partitions that a member's line lists of a topic; the table of partitions names the member of each. */
+/** The maximum number of partitions per topic in a member's row. The partition table shows the full assignment. */
 const partitionsMax = 10
 const unknown = '-'
 
@@ -97,7 +97,9 @@ function sumAsText (partitions: readonly PartitionLag[]): string {
   }`
 }
 
-/** Partitions whose lag is unknown are left out of the sum and counted. The age is unknown if that of a partition is. */
+/**
+ * Sums the lag. Partitions with unknown lag are only counted. The age is unknown if that of any summed partition is.
+ */
 function sumOf (
   partitions: readonly PartitionLag[]
 ): { lag: number, lagSeconds: number | null, unknownPartitions: number } {
@@ -142,7 +144,7 @@ export function changesAsText (changes: readonly Change[]): string {
   return table.toString()
 }
 
-/** The member that reads each `TOPIC/PARTITION`. */
+/** Returns the member that each `TOPIC/PARTITION` is assigned to. */
 function ownersOf (members: readonly GroupMember[]): Map<string, string> {
   return new Map(
     members.flatMap(({ id, assignment = [] }) =>
@@ -156,7 +158,7 @@ export function topicAsText ({ topic, partitions }: AssignedTopic): string {
   return `${topic} ${partitions.slice(0, partitionsMax).join(' ')}${more > 0 ? ` … (${more} more)` : ''}`
 }
 
-/** Tenths matter only while there are few seconds. */
+/** Formats seconds, with tenths only below 10. */
 const secondsAsText = (seconds: number | null): string =>
   seconds === null ? unknown : seconds < 10 ? String(Number(seconds.toFixed(1))) : String(Math.round(seconds))
 

@@ -1,4 +1,4 @@
-/** group reset-offsets: where a group is to go on reading, as the flags say it, and what that means for each partition. */
+/** Parses the target of `group reset-offsets` from its flags, and computes the new offset of each partition. */
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
@@ -7,7 +7,7 @@ export type Target =
   { readonly kind: 'earliest' | 'latest' | 'current' } |
   { readonly kind: 'offset', readonly offset: number } |
   { readonly kind: 'shift', readonly by: number } |
-  /** The first message from a moment on, in milliseconds since 1970. */
+  /** The first message at or after a time, in milliseconds since 1970. */
   { readonly kind: 'time', readonly ms: number }
 
 export interface TargetFlags {
@@ -30,7 +30,7 @@ const flagNames = [
   '--to-current'
 ]
 
-/** @throws CliError  unless the flags name one target, in a form that is allowed */
+/** @throws CliError  the flags do not specify exactly one valid target */
 export function parseTarget (flags: TargetFlags, nowMs: number): Target {
   const { toEarliest, toLatest, toCurrent, toOffset, toDatetime, byDuration, shiftBy } = flags
   const given: Target[] = []
@@ -60,11 +60,11 @@ function wholeNumber (flag: string, text: string, pattern: RegExp, allowed: stri
 
 export interface TopicChoice {
   readonly topic: string
-  /** Undefined: all. */
+  /** The chosen partitions, or undefined for all. */
   readonly partitions: readonly number[] | undefined
 }
 
-/** Reads `TOPIC` or `TOPIC:0,1,2`. */
+/** Parses `TOPIC` or `TOPIC:0,1,2`. */
 export function parseTopic (text: string): TopicChoice {
   const [, topic, , list] = /^([^:]+)(:(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ??
     reject('--topic', text, 'TOPIC, or TOPIC:0,1,2 for some of its partitions')
@@ -74,11 +74,11 @@ export function parseTopic (text: string): TopicChoice {
 export interface Change {
   readonly topic: string
   readonly partition: number
-  /** Null: the group had committed none. */
+  /** The committed offset, or null if the group had none. */
   readonly before: number | null
-  /** Null: stays as it is. */
+  /** The new offset, or null if the partition is left unchanged. */
   readonly after: number | null
-  /** Why it is another offset than was asked for; empty if it is not. */
+  /** Explains why the new offset differs from the requested one. It is empty otherwise. */
   readonly note: string
 }
 
@@ -87,11 +87,16 @@ export interface ResetPartition {
   readonly partition: number
   readonly committed: number | null
   readonly range: OffsetRange
-  /** The first offset from the wanted time on, -1 if there is none; undefined without such a time. */
+  /**
+   * The first offset at or after the target time, or -1 if there is none. It is undefined if the target is not a time.
+   */
   readonly fromTime: number | undefined
 }
 
-/** An offset outside of what the partition holds becomes the nearest one inside; its end is where the next message will be. */
+/**
+ * Computes the change for one partition. The new offset is clamped to the range from the log start offset to the end
+ * offset.
+ */
 export function planReset (target: Target, { topic, partition, committed, range, fromTime }: ResetPartition): Change {
   const change = (wanted: number, note = ''): Change => {
     const after = Math.min(Math.max(wanted, range.start), range.end)

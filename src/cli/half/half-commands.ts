@@ -1,4 +1,4 @@
-/** half list, commit, rollback: what an operator does with half messages whose producers cannot decide. */
+/** Implements `half list`, `commit` and `rollback`, for half messages that their producers could not decide. */
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
@@ -60,7 +60,7 @@ function asText (messages: readonly HalfMessage[], nowMs: number): string {
   return table.toString()
 }
 
-/** @throws CliError  for those that were decided otherwise before, or are not there */
+/** @throws CliError  some messages were already decided the other way, or do not exist */
 export async function decideHalfMessages (
   { cluster }: Session,
   { json }: HalfFlags,
@@ -71,7 +71,7 @@ export async function decideHalfMessages (
   if (wrong !== undefined) {
     throw new CliError(`${JSON.stringify(wrong)} is no id of a half message, such as 4f1c22ab-0-17`, exitCode.usage)
   }
-  // A cluster that does not answer at all is told at once, rather than after all retries.
+  // Contact the cluster first, so that an unreachable one is reported at once rather than after all retries.
   await cluster.brokers()
   const { transactions } = clientOn(cluster)
   const decided = await Promise.all(ids.map(async id => await transactions.decide(id, decision)))

@@ -1,4 +1,4 @@
-/** `ringmq half …`: its commands with their flags and help. */
+/** Defines the `ringmq half` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 

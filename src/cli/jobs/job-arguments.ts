@@ -1,4 +1,4 @@
-/** What users say to the jobs commands: flags, tubes, ids, tokens and durations, checked before a broker is asked. */
+/** Parses and validates the arguments of the `jobs` commands before any request is sent. */
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -19,7 +19,7 @@ export interface JobsFlags extends ClientFlags {
 const tubeBytesMax = 200
 const ownIdBytesMax = 255
 const priorityMax = 2 ** 32 - 1
-/** Longer durations are mistakes. */
+/** A duration above ten years is assumed to be a mistake. */
 const spanMaxMs = 3650 * 86_400_000
 
 export function checkTubes (names: readonly string[]): void {
@@ -44,7 +44,7 @@ export function parsePriority (text: string): number {
     : reject('--priority', text, `a whole number from 0 to ${priorityMax}`)
 }
 
-/** Milliseconds, up to ten years. */
+/** Parses a duration of up to ten years into milliseconds. */
 export function parseJobSpan (flag: string, text: string, minMs = 0): number {
   const ms = parseSpan(flag, text)
   return ms >= minMs && ms <= spanMaxMs
@@ -60,7 +60,7 @@ export function parseJobIds (words: readonly string[]): number[] {
   return [...new Set(words.map(Number))]
 }
 
-/** 0, which stands for no reservation, without a text. */
+/** Parses --token. Without the flag it returns 0, which means no reservation. */
 export function parseToken (text: string | undefined): number {
   if (text === undefined) return 0
   const token = Number(text)

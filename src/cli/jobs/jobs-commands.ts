@@ -1,4 +1,4 @@
-/** jobs stats, peek, kick, delete, bury, release, touch, pause: what operators and scripts do with jobs that are there. */
+/** Implements `jobs stats`, `peek`, `kick`, `delete`, `bury`, `release`, `touch` and `pause`. */
 import { systemClock } from '../../base/clock.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
@@ -12,9 +12,9 @@ import { reject, spanAsText } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
 const defaultCount = 20
-/** Of one state; no answer has more. */
+/** The maximum number of jobs that are listed per state, which is the limit of one response. */
 const countMax = 1000
-/** That are changed at once. */
+/** The maximum number of jobs that one request changes. */
 const batchJobsMax = 1000
 const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'buried']
 
@@ -50,7 +50,7 @@ export async function peekJobs ({ cluster, config }: Session, { state, json }: J
   checkTubes([name])
   if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved or buried')
   const client = new JobClient(cluster)
-  // A tube may have a number as its name; with a state it is meant.
+  // A number is a job id, unless --state shows that it is the name of a tube.
   if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), json)
   const count = config.count < 0 ? defaultCount : config.count
   const [tube] = await client.tubes(name)
@@ -81,7 +81,8 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   const client = new JobClient(cluster)
   const kicked: Array<{ readonly tube: string, readonly kicked: number }> = []
   for (const name of names) {
-    // Where none is buried, a broker would take delayed ones, as beanstalkd does: jobs would be done too early.
+    // Limit the kick to buried jobs. If none is buried, the broker kicks delayed jobs, as beanstalkd does, and they
+    // would run too early.
     const { buried } = await findTube(client, config.brokerAddrs, name)
     const limit = config.count < 0 ? buried : Math.min(buried, config.count)
     kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
@@ -98,7 +99,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   }
 }
 
-/** What can become of a job, by the command. */
+/** The new state that each command requests, and its past participle for messages. */
 const outcomes = {
   delete: { to: 'deleted', past: 'deleted' },
   bury: { to: 'buried', past: 'buried' },
@@ -107,7 +108,7 @@ const outcomes = {
   touch: { to: 'extended', past: 'touched' }
 } as const
 
-/** @throws CliError  for those that are in another state, or not there */
+/** @throws CliError  some jobs are in the wrong state, or do not exist */
 export async function finishJobs (
   { cluster }: Session,
   flags: JobsFlags,

@@ -1,4 +1,4 @@
-/** `ringmq jobs …`: its commands with their flags and help. */
+/** Defines the `ringmq jobs` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientCommand, type ClientRun } from '../client-command.ts'
 import type { JobsFlags } from './job-arguments.ts'
@@ -9,7 +9,7 @@ export function addJobsCommands (program: Command): void {
   const jobs = program.command('jobs').description('put jobs into tubes, do them, and see and repair what is there')
   const add = (name: string, about: string, lines: readonly string[], run: ClientRun<JobsFlags>): Command =>
     addClientCommand(jobs, name, about, lines, run)
-  /** For what a worker does with a job that it has. */
+  /** Adds --token to a command that a worker can run on a reserved job. */
   const byWorker = (command: Command): Command =>
     command.option('--token <token>', 'of the reservation, as `reserve --then keep` told it')
 

@@ -1,4 +1,4 @@
-/** jobs put: a text, the lines of a file or of stdin, or the whole of it. */
+/** `jobs put` creates jobs from an argument, from each line of a file or stdin, or from the whole input. */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -12,9 +12,9 @@ import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 
-/** Stored together, or none of them. */
+/** The maximum number of jobs per request. Each request is stored atomically. */
 const batchJobsMax = 1000
-/** No broker takes larger jobs. */
+/** The upper bound of `jobs_max_bytes`: no broker accepts a larger job. */
 const bodyBytesMax = 16 * 2 ** 20
 const defaultPriority = 1024
 const defaultTtrMs = 60_000
@@ -34,12 +34,12 @@ export async function putJobs (
   }
   const shape = shapeOf(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path
-  // Nobody should type lines for a broker that does not answer.
+  // Check the connection first, so that the user does not type lines for an unreachable broker.
   await cluster.brokers()
 
   const stop = new StopSignal()
   const client = new JobClient(cluster)
-  /** Jobs that were stored, and those that were sent last. */
+  /** `count` is the number of jobs stored, and `open` the number in flight. */
   let [count, open] = [0, 0]
   try {
     const bodies = text !== undefined
@@ -104,7 +104,9 @@ async function* wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]>
   yield [Buffer.concat(chunks, bytes)]
 }
 
-/** Someone may be typing: the lines of each chunk are on their way before the next one is read. */
+/**
+ * Yields the lines in batches. Each chunk's lines are sent before the next chunk is read, because a user may be typing.
+ */
 async function* linesOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
   const splitter = new LineSplitter(bodyBytesMax)
   let isFirst = true

@@ -1,4 +1,4 @@
-/** jobs reserve: takes jobs as a worker does, prints them, and says what becomes of them. */
+/** `jobs reserve` reserves jobs as a worker does, prints them, and then finishes them as --then says. */
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
 import { type ClaimedJob, JobClient } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
@@ -10,9 +10,9 @@ import { StopSignal } from '../terminal/stop-signal.ts'
 import { reject, spanAsText } from '../terminal/times.ts'
 import { commandLine } from '../command-line.ts'
 
-/** What becomes of a job that is printed. */
+/** The new state of a printed job for each value of --then. */
 const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: undefined } as const
-/** Reserved together; they have to be printed before their time to run is over. */
+/** The maximum number of jobs that are reserved together. All must be printed within their time to run. */
 const batchJobsMax = 100
 const newline = Buffer.from('\n')
 
@@ -75,10 +75,10 @@ export async function reserveJobs (
   }
 }
 
-/** From 1 to 2^53 - 1. */
+/** Returns a random token from 1 to 2^53 - 1. */
 const newToken = (): number => Math.max(1, uint53(cryptoRandom))
 
-/** @returns false: the output is closed, or the command is to stop before somebody has read it */
+/** @returns false if stdout is closed, or if the command is stopped before the output has been read */
 async function print (
   jobs: readonly ClaimedJob[],
   isJson: boolean,

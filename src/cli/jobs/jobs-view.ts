@@ -1,4 +1,4 @@
-/** How the `jobs` commands show jobs and tubes: for people in tables, for programs as JSON. */
+/** Formats jobs and tubes for the `jobs` commands, as tables or as JSON. */
 import { isUtf8 } from 'node:buffer'
 import { formatBytes } from '../../base/text/units.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
@@ -7,7 +7,7 @@ import { plural, Table } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const notPaused = '-'
-/** What a row of a table has room for. */
+/** Matches the prefix of a body that fits into a table row. */
 const bodyBeginning = /^[^]{0,60}/u
 
 export function tubesAsText (tubes: readonly TubeCounts[], nowMs: number): string {
@@ -36,7 +36,7 @@ export const tubeAsJson = ({ name, ready, delayed, reserved, buried, waiting, pa
   pauseLeftMs
 })
 
-/** When a pause ends, and how long that is from now. */
+/** Formats the end of a pause, and the time until then. */
 export const pauseAsText = (leftMs: number, nowMs: number): string =>
   `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
@@ -56,7 +56,7 @@ export function jobsAsText (jobs: readonly SeenJob[], nowMs: number): string {
   return table.toString()
 }
 
-/** Returns a line with what is known of the job, and its whole body if that is text. */
+/** Returns a summary line for the job, followed by its whole body if that is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
   const { id, tube, priority, ttrMs, attempts, body } = job
   const facts = [
@@ -80,7 +80,7 @@ function stateAsText ({ state, remainingMs }: SeenJob): string {
   return state === 'reserved' ? `reserved for ${spanAsText(remainingMs)}` : state
 }
 
-/** The clocks of the broker and of this machine may differ. */
+/** The age is clamped to 0, because the clocks of the broker and of this machine may differ. */
 const ageAsText = ({ createdMs }: SeenJob, nowMs: number): string => spanAsText(Math.max(0, nowMs - createdMs))
 
 function bodyAsText (body: Uint8Array): string {
@@ -95,7 +95,7 @@ export function seenAsJson (job: SeenJob): object {
   return { ...jobAsJson(job), state, remainingMs, created: new Date(createdMs) }
 }
 
-/** A body that is UTF-8 is shown as text, another one in base64 as `bodyBase64`. */
+/** A UTF-8 body is shown as text, and any other body in base64 as `bodyBase64`. */
 export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, body }: ClaimedJob): object => ({
   id,
   tube,

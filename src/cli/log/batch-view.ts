@@ -1,4 +1,4 @@
-/** Record batches as people and programs read them: one line each. */
+/** Summarizes a record batch in one line of text or one JSON object. */
 import { Codec } from '../../record/compression.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { controlTypeOf } from '../../record/hidden-batch.ts'
@@ -21,7 +21,9 @@ import { plural } from '../terminal/table.ts'
 
 const codecs = new Map<number, string>(Object.entries(Codec).map(([name, number]) => [number, name]))
 
-/** What control batches are about. Those of pending messages have entries for delayed messages, half messages or jobs. */
+/**
+ * The display names of control types. The `pending-` batches hold entries for delayed messages, half messages or jobs.
+ */
 const kinds: Readonly<Record<number, string>> = {
   [ControlType.abort]: 'abort',
   [ControlType.commit]: 'commit',
@@ -41,10 +43,10 @@ export interface BatchShape {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly term: number
-  /** `messages`, or what a control batch is about. */
+  /** Either `messages`, or the type of a control batch. */
   readonly kind: string
   readonly recordCount: number
-  /** Of the youngest record, milliseconds since 1970; null: none has one. */
+  /** The batch's maximum timestamp in milliseconds since 1970, or null if no record has a timestamp. */
   readonly timestamp: number | null
   readonly codec: string
   readonly transactional: boolean
@@ -93,7 +95,7 @@ export function shapeAsText (
   ].join('  ')
 }
 
-/** Damaged headers may hold any number. */
+/** Formats a timestamp. A damaged header may hold any number, so one outside the range of Date is printed as it is. */
 export function timeAsText (timestamp: number | null): string {
   return timestamp === null
     ? '-'

@@ -1,4 +1,4 @@
-/** log inspect: the batches in the files of a partition, as they stand there, and where a file is damaged. It only reads. */
+/** `log inspect` lists the batches in a partition's files and reports damage. It never writes. */
 import { statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type Disk, RealDisk } from '../../disk/disk.ts'
@@ -46,20 +46,20 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
 
 interface Segments {
   readonly directory: string
-  /** What was synced; undefined: nobody knows. */
+  /** The durable end of the log according to the checkpoint, or undefined if that is unknown. */
   readonly durable: LogPoint | undefined
-  /** The first offsets of all segments in the folder, the oldest first. */
+  /** The base offsets of all segments in the folder, oldest first. */
   readonly bases: readonly number[]
-  /** Those that the user means. */
+  /** The base offsets of the segments to inspect. */
   readonly chosen: readonly number[]
 }
 
-/** @throws CliError  no segment is there */
+/** @throws CliError  the path is not a segment or a folder with segments */
 async function findSegments (disk: Disk, path: string): Promise<Segments> {
   const status = statSync(path, { throwIfNoEntry: false })
   if (status === undefined) throw new CliError(`there is no file or folder ${path}`, exitCode.notFound)
   const directory = status.isDirectory() ? path : dirname(path)
-  // First of all: so the files hold what it says, also while a broker writes.
+  // Read the checkpoint before the files, so that they contain all that it covers even while a broker is writing.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
   const names = await disk.list(directory)
   const bases = names.map(name => offsetOfName(name, 'log')).filter(base => base !== undefined)
@@ -85,7 +85,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   return { directory, durable, bases, chosen: [base] }
 }
 
-/** Undefined: retention has deleted it since. */
+/** Returns undefined if retention has deleted the segment since it was listed. */
 async function fileOf (
   disk: Disk,
   directory: string,

@@ -1,4 +1,4 @@
-/** `ringmq log …`: reads the files of a broker, which may run or not. */
+/** Defines the `ringmq log` commands, which read a broker's files whether or not the broker is running. */
 import type { Command } from 'commander'
 import { examples } from '../help.ts'
 import type { InspectFlags } from './log-command.ts'

@@ -1,4 +1,4 @@
-/** What `log inspect` prints of the batches that it is shown. */
+/** Prints the batches and the damage that `log inspect` finds. */
 import { formatBytes } from '../../base/text/units.ts'
 import { shapeAsText, shapeOf } from './batch-view.ts'
 import type { BatchVisitor, SegmentFile } from './segment-walk.ts'
@@ -10,7 +10,7 @@ export interface ReportFlags {
 }
 
 export class LogReport implements BatchVisitor {
-  /** Places where something is damaged. */
+  /** The number of damaged places found so far. */
   damages = 0
   readonly #isJson: boolean
   readonly #records: typeof import('../messages/record-view.ts') | undefined
@@ -20,7 +20,7 @@ export class LogReport implements BatchVisitor {
   #firstOffset = -1
   #lastOffset = -1
 
-  /** @param records  shows what is in the batches */
+  /** @param records  the module that formats records, or undefined to print only batches */
   constructor ({ json = false }: ReportFlags, records: typeof import('../messages/record-view.ts') | undefined) {
     this.#isJson = json
     this.#records = records
@@ -63,7 +63,7 @@ export class LogReport implements BatchVisitor {
     }
   }
 
-  /** @param position  in the file; left out: it is about the file as a whole */
+  /** @param position  the position in the file; left out if the damage concerns the whole file */
   damage (reason: string, position?: number): void {
     this.damages++
     this.#print(

@@ -1,4 +1,7 @@
-/** Goes through a segment's file batch by batch, whatever state it is in, and tells what is wrong where. A broker may be writing to it. */
+/**
+ * Walks a segment file batch by batch, and reports where it is damaged. The file may be in any state, and a broker may
+ * be writing to it.
+ */
 import { setTimeout } from 'node:timers/promises'
 import type { Offset } from '../../base/domain/ids.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -7,28 +10,34 @@ import { baseOffsetOf, batchBytesOf, BatchFault, nextOffsetOf, validateStoredBat
 
 export interface SegmentFile {
   readonly path: string
-  /** The first offset. */
+  /** The base offset of the segment. */
   readonly base: number
   readonly size: number
-  /** From this position on a broker may be writing, or have left half a write when it was killed. Infinity: nowhere. */
+  /**
+   * The position from which a broker may be writing, or may have left a torn write when it was killed. It is Infinity
+   * for a fully durable segment.
+   */
   readonly openFrom: number
 }
 
 export interface BatchVisitor {
-  /** @param fault  what is wrong with the batch, if anything is; the bytes are valid during the call */
+  /**
+   * Visits one batch. The bytes are valid only during the call.
+   * @param fault  the reason why the batch is invalid, or undefined
+   */
   batch(bytes: Uint8Array, at: number, position: number, fault: string | undefined): void
-  /** Nothing can be read from this position on. */
+  /** Reports that nothing can be read from this position on. */
   unreadable(position: number, reason: string, isDamage: boolean): void
-  /** The next batch waits until {@link flush} is done. */
+  /** Whether the walk must wait for {@link flush} before it visits the next batch. */
   readonly isFull: boolean
-  /** @returns false  to stop */
+  /** @returns false to stop the walk */
   flush(): Promise<boolean>
 }
 
-/** What looks damaged may be a write that is under way: it is looked at again after this time. */
+/** Apparent damage may be a write in progress, so it is read again after this time. */
 const writeMs = 100
 
-/** Returns the offset after the last batch; undefined if damage hides it. */
+/** Returns the offset after the last batch, or undefined if damage makes that unknown. */
 export async function walkSegment (
   disk: Disk,
   { path, base, size, openFrom }: SegmentFile,
@@ -36,9 +45,9 @@ export async function walkSegment (
 ): Promise<number | undefined> {
   let position = 0
   let expected: number | undefined = base
-  /** Looked wrong before the last pause. */
+  /** The position that looked damaged before the last pause. */
   let suspect = -1
-  /** Is wrong, and shown all the same. */
+  /** The position of an invalid batch that is to be shown anyway. */
   let faulty = -1
   while (position < size) {
     const start = position
@@ -62,7 +71,7 @@ export async function walkSegment (
       indexIntervalBytes: Infinity,
       proofDistance: 1
     })
-    // Zeros that were written ahead.
+    // The rest of the file is preallocated zeros.
     if (!next.fault && next.endPosition === position) return expected
     if (position >= openFrom && suspect !== position) {
       suspect = position

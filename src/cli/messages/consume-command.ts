@@ -1,4 +1,4 @@
-/** consume: the messages of one partition or all, straight from their leaders, as plain lines or as JSON lines. */
+/** `consume` reads one or all partitions directly from their leaders, and prints plain lines or JSON lines. */
 import { type DamagedBatch, messagesIn, readBatches, type ReadPosition } from '../../client/reader/topic-reader.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { ClosedError } from '../../client/errors/connection-error.ts'
@@ -12,12 +12,12 @@ import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 
 const newline = Buffer.from('\n')
-/** How soon --follow reads a partition that the topic gets. */
+/** The interval at which --follow checks for new partitions. */
 const growthMs = 5000
 
 /**
- * Without --follow it ends at what was there when it began. In plain form each message is its bytes and one \n, so a file
- * of lines comes back byte for byte (one whose last line lacks its \n gains it).
+ * Without --follow, the command stops at the end offsets that it saw at its start. The plain format is each message's
+ * bytes and one \n, so a file of lines comes back byte for byte (a missing final \n is added).
  */
 export async function consume (session: Session, flags: ConsumeFlags): Promise<void> {
   const { config, cluster, logger } = session
@@ -25,7 +25,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   const { topic: name, positions, grows, isolation, isWanted } = await findRange(session, flags, stop.signal)
   const countMax = config.count < 0 ? Infinity : config.count
 
-  // Closing the connections also ends a wait for an answer or for a new leader.
+  // Closing the connections also ends a wait for a response or for a new leader.
   const allowSignals = onStopSignal(() => {
     stop.abort()
     cluster.close()
@@ -58,7 +58,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
         if (++count >= countMax || isStdoutClosed()) stop.abort()
         if (stop.signal.aborted) break
       }
-      await output.flush() // whoever watches sees what has come, before the next wait
+      await output.flush() // Show these messages before waiting for more.
       if (stop.signal.aborted) break
     }
     if (isolation === 'read-committed' && !stop.signal.aborted) heldCount = await countHeld(cluster, name, positions)
@@ -81,18 +81,18 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   }
 }
 
-/** Partitions in which the reading has ended at an open transaction. */
+/** Counts the partitions in which reading stopped at an open transaction. */
 async function countHeld (cluster: Cluster, name: string, positions: readonly ReadPosition[]): Promise<number> {
   const partitions = positions.map(({ partition }) => partition)
   try {
-    // In this order, messages that arrive in between do not look as if they were held up.
+    // Read the end offsets before the last stable offsets, so that messages that arrive in between do not look held up.
     const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
     const stableEnds = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
     return positions.filter(({ partition, end }) =>
       end === stableEnds.get(partition) && end < offsets.get(partition)!.end
     ).length
   } catch (error) {
-    if (error instanceof RingMQError) return 0 // the messages are printed: the command does not fail for a hint
+    if (error instanceof RingMQError) return 0 // The messages are printed, so a failed hint is not an error.
     throw error
   }
 }

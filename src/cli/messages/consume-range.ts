@@ -1,4 +1,7 @@
-/** What `consume` reads: partitions, the first offset and the end of each, and which messages, as the flags say it. */
+/**
+ * Derives from the flags what `consume` reads: the partitions, the start and end offset of each, and the message
+ * filter.
+ */
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
@@ -20,13 +23,13 @@ export interface ConsumeFlags extends ClientFlags {
 export interface ConsumeRange {
   readonly topic: string
   readonly positions: readonly ReadPosition[]
-  /** Partitions that the topic gets later belong to it. */
+  /** Whether partitions that are added to the topic later are read too. */
   readonly grows: boolean
   readonly isolation: Isolation
   readonly isWanted: (message: ReceivedMessage) => boolean
 }
 
-/** @throws CliError  for flags that are wrong, or do not go together */
+/** @throws CliError  the flags are invalid or conflict */
 export async function findRange (
   { config, cluster }: Session,
   flags: ConsumeFlags,
@@ -46,7 +49,7 @@ export async function findRange (
     ? () => true
     : (message: ReceivedMessage) => message.key !== null && key.equals(message.key)
 
-  // A key has its place, unless the user says where to look.
+  // With --key, only the key's partition is read, unless the user chooses the partition.
   const isPlaced = key !== undefined && flags.partition === undefined && config.partition < 0
   const ofGroup = isPlaced ? await partitionOfGroup(cluster, name, flags.key!) : []
   const found = await cluster.topicWithOffsets(
@@ -88,7 +91,7 @@ export async function findRange (
 
 function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolation {
   if (isolation === undefined) return committed ? 'read-committed' : 'read-uncommitted'
-  // Kafka's own settings have an underscore.
+  // Also accept Kafka's spelling, which has an underscore.
   const level = isolation.replace('_', '-')
   if (!Object.hasOwn(isolationLevels, level)) reject('--isolation', isolation, Object.keys(isolationLevels).join(', '))
   if (committed && level !== 'read-committed') {
@@ -97,7 +100,10 @@ function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolat
   return level as Isolation
 }
 
-/** Ordered messages have their message group as the key. None: there is no such group, or the brokers do not tell. */
+/**
+ * Returns the partition of a message group, because ordered messages use their group as the key. The result is empty if
+ * the group has no partition or the broker responds with an error.
+ */
 async function partitionOfGroup (cluster: Cluster, topic: string, name: string): Promise<number[]> {
   const { placedGroups } = await import('../../client/ordered/slot-list.ts')
   try {
@@ -108,7 +114,7 @@ async function partitionOfGroup (cluster: Cluster, topic: string, name: string):
   }
 }
 
-/** The ranges up to the first message that came at a time or later. */
+/** Ends each range before its first message with a timestamp of `ms` or later. */
 async function cutAt (
   cluster: Cluster,
   topic: string,

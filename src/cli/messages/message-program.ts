@@ -1,4 +1,4 @@
-/** `ringmq produce` and `ringmq consume`: their flags and help. */
+/** Defines `ringmq produce` and `ringmq consume`, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientFlags, type ClientFlags, withSession } from '../client-session.ts'
 import type { ConsumeFlags } from './consume-range.ts'

@@ -1,4 +1,7 @@
-/** Finds where the newest messages of a topic begin: markers, gaps and messages that are not wanted take up offsets, too. */
+/**
+ * Finds where the newest messages of a topic start. Subtracting from the end offset is not enough, because markers,
+ * gaps and filtered messages also take up offsets.
+ */
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { messagesIn, readBatches, type ReadOptions, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
 
@@ -13,12 +16,13 @@ export interface NewestOptions extends ReadOptions {
   readonly signal: AbortSignal
 }
 
-/** Each look goes so many times as far back as the one before. */
+/** Each pass reads this many times as far back as the previous one. */
 const growth = 8
 
 /**
- * Returns for each partition from where on it holds its part of the `count` newest messages of all together; its end if it has none.
- * Reads from the end backwards, each offset once, and remembers at most `count` messages of each partition by their offsets.
+ * Returns, for each partition, the offset at which its part of the topic's `count` newest messages starts, or its end
+ * offset if it has none of them. The search reads backwards from the end, reads each offset once, and keeps the offsets
+ * of at most `count` messages per partition.
  */
 export async function newestStarts (
   cluster: Cluster,
@@ -37,7 +41,7 @@ export async function newestStarts (
     const older = new Map<number, Found[]>(pieces.map(({ partition }) => [partition, []]))
     for await (const fetched of readBatches(cluster, topic, pieces, signal, { isolation })) {
       const messages = older.get(fetched.partition)!
-      // What is damaged is told when it is read again.
+      // Damage is ignored here, and reported when the batch is read again for printing.
       for (const message of messagesIn(fetched, () => {})) {
         if (isWanted(message)) messages.push({ offset: message.offset, timestamp: message.timestamp })
       }

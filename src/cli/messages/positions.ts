@@ -1,4 +1,4 @@
-/** Places in a topic, as users name them in flags: partitions, offsets, times, and so many messages before the end. */
+/** Parses the positions that users give in flags: partitions, offsets, times, and message counts before the end. */
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../../client/cluster/cluster.ts'
 import { retrying } from '../../client/deadlines.ts'
@@ -8,9 +8,9 @@ import { parseMoment, reject } from '../terminal/times.ts'
 export type Place =
   { readonly kind: 'earliest' | 'latest' } |
   { readonly kind: 'offset', readonly offset: number } |
-  /** Milliseconds since 1970. */
+  /** A time in milliseconds since 1970. */
   { readonly kind: 'time', readonly ms: number } |
-  /** So many messages before the end. */
+  /** The position `count` messages before the end. */
   { readonly kind: 'newest', readonly count: number }
 
 const newestMax = 10_000
@@ -18,7 +18,7 @@ const anyPlace =
   `earliest, latest, an offset, a time such as 2026-12-31T18:00:00Z, or -10 for the last ten messages (at most ${newestMax})`
 
 /**
- * @param allowed  what the flag may be, where that is not all of these
+ * @param allowed  describes the allowed values in errors, if the flag does not accept every kind of position
  * @throws CliError
  */
 export function parsePlace (flag: string, text: string, allowed = anyPlace): Place {
@@ -31,7 +31,10 @@ export function parsePlace (flag: string, text: string, allowed = anyPlace): Pla
     : reject(flag, text, allowed)
 }
 
-/** The one that the user has named, or all for -1. @throws CliError */
+/**
+ * Returns the partition that the user named, or all partitions for -1.
+ * @throws CliError
+ */
 export function chosenPartitions (topic: TopicInfo, partition: number): number[] {
   if (partition < 0) return topic.partitions.map(({ index }) => index)
   if (partition >= topic.partitions.length) {
@@ -43,7 +46,7 @@ export function chosenPartitions (topic: TopicInfo, partition: number): number[]
   return [partition]
 }
 
-/** The first offset in each partition whose message came at a time or later; the end where there is none. */
+/** Returns each partition's first offset with a timestamp of `ms` or later, or its end offset if there is none. */
 export async function offsetsFrom (
   cluster: Cluster,
   topic: string,

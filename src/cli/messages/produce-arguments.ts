@@ -1,4 +1,4 @@
-/** How messages are to be sent, as users say it in flags. */
+/** Parses the flags that control how messages are sent. */
 import type { Compression } from '../../client/producer/producer-options.ts'
 import { Codec } from '../../record/compression.ts'
 import { CliError, exitCode } from '../failure.ts'

@@ -1,4 +1,4 @@
-/** produce: one text N times, or the lines of a file or of stdin, each a message, byte for byte. */
+/** `produce` sends one text N times, or each line of a file or of stdin as a message, byte for byte. */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import type { ClientConfig } from '../../base/config/client-config.ts'
@@ -47,7 +47,7 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
     await writer.flush()
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
-    // The writer still sends the messages it has accepted, so that the user can go on with the line after them.
+    // The writer still sends the messages it has accepted, so that the user can resume at the line after them.
     await writer.flush().catch(() => {})
     await writer.settle()
     const { text, code } = stop.code !== undefined
@@ -97,7 +97,7 @@ function describe (
   }
 }
 
-/** Says how many messages the topic holds, and which lines of the input they are if that is certain. */
+/** Describes how many messages were stored, and which input lines they are if that is certain. */
 function describeStored (
   { acks, acknowledged, unknownOutcomes, partitionsUsed }: TopicWriter,
   offered: number,
@@ -105,7 +105,7 @@ function describeStored (
 ): string {
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
-  // Order is kept within a partition only.
+  // Order is guaranteed only within a partition.
   const areFirst = isLines && acknowledged > 0 && (partitionsUsed === 1 || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
     areFirst ? ` (lines 1 to ${acknowledged})` : ''
@@ -143,11 +143,11 @@ async function sendFile (
 
 async function sendStdin (writer: TopicWriter, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
   if (process.stdin.isTTY) console.error('one message a line; Ctrl-D ends')
-  // Someone may be typing: each chunk is on its way before the next is read.
+  // A user may be typing, so each chunk is sent before the next one is read.
   await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => writer.push())
 }
 
-/** Counts what it hands to the writer. */
+/** Passes messages to the writer, and counts them and their bytes. */
 class Sender {
   readonly #writer: TopicWriter
   readonly #key: Buffer | null
@@ -174,7 +174,7 @@ class Sender {
   }
 }
 
-/** Sends each line of `input`, and what follows the last \n if anything does; at most `count` lines where that is not negative. */
+/** Sends each line of `input`, including a last one without \n. A `count` of 0 or more limits the number of lines. */
 async function sendLines (
   input: AsyncIterable<Buffer>,
   sender: Sender,

@@ -1,4 +1,4 @@
-/** What a stored batch holds: its records as text that cannot be taken for anything else, or as JSON. */
+/** Formats the records of a stored batch as unambiguously escaped text or as JSON. */
 import { isUtf8 } from 'node:buffer'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { printable } from '../../base/text/printable.ts'
@@ -10,7 +10,7 @@ import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { timeAsText } from '../log/batch-view.ts'
 import { messageAsJson } from '../terminal/output.ts'
 
-/** @param batch  a sound one */
+/** @param batch  a valid batch */
 export function recordLines (batch: Uint8Array): string[] {
   if (isControl(batch, 0)) return [`    ${JSON.stringify(controlOf(batch))}`]
   const lines: string[] = []
@@ -28,7 +28,7 @@ export function recordLines (batch: Uint8Array): string[] {
   return lines
 }
 
-/** @param batch  a sound one */
+/** @param batch  a valid batch */
 export function recordsAsJson (batch: Uint8Array): object[] {
   if (isControl(batch, 0)) return [controlOf(batch)]
   const records: object[] = []
@@ -42,7 +42,7 @@ function messagesOf (bytes: Uint8Array, onDamage: (reason: string) => void): Ite
   return messagesIn({ partition: 0, offset: 0, end: Infinity, bytes }, ({ reason }) => onDamage(reason))
 }
 
-/** What brokers tell each other in the batch. */
+/** Returns the decoded fields of a control batch. */
 function controlOf (batch: Uint8Array): object {
   if (isMarker(batch, 0)) {
     const { number, coordinatorTerm } = markerOf(batch)
@@ -53,12 +53,12 @@ function controlOf (batch: Uint8Array): object {
     const { type, ...fields } = control
     return fields
   }
-  // Those of pending messages and jobs begin alike: version, flags, and how many entries follow.
+  // The batches of pending messages and jobs all start with a version, flags and the number of entries.
   const at = hiddenValueAt(batch, 0)
   return { entries: new DataView(batch.buffer, batch.byteOffset).getUint32(at + 2) }
 }
 
-/** The entries of internal topics are MessagePack. */
+/** Formats bytes as quoted UTF-8, else as decoded MessagePack (which internal topics use), else as base64. */
 function bytesAsText (bytes: Uint8Array | null): string {
   if (bytes === null) return 'null'
   if (isUtf8(bytes)) return printable(JSON.stringify(Buffer.from(bytes).toString('utf8')))

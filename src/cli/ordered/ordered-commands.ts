@@ -1,4 +1,4 @@
-/** ordered list, describe: where the messages of groups are. */
+/** Implements `ordered list` and `describe`, which show the partitions of message groups. */
 import { printable } from '../../base/text/printable.ts'
 import { type OrderedTopic, orderedTopic, placedGroups } from '../../client/ordered/slot-list.ts'
 import type { ClientFlags, Session } from '../client-session.ts'

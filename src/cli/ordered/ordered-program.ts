@@ -1,4 +1,4 @@
-/** `ringmq ordered …`: its commands with their flags and help. */
+/** Defines the `ringmq ordered` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 

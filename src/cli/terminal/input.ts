@@ -1,13 +1,16 @@
-/** Files and stdin, which commands read line by line. */
+/** Helpers for commands that read a file or stdin line by line. */
 import { statSync } from 'node:fs'
 import { expandHome } from '../../base/config/home-path.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { CliError } from '../failure.ts'
 
-/** Of one chunk. */
+/** The size of one chunk of input. */
 export const readBytes = 2 ** 20
 
-/** Warns about text that is not plain UTF-8: its lines are sent byte for byte, so consumers would see more than the text. */
+/**
+ * Warns about input that is not plain UTF-8 with \n line endings. Lines are sent byte for byte, so consumers would see
+ * the extra bytes.
+ */
 export function noteEncoding (beginning: Buffer): void {
   const encoding = markedEncoding(beginning)
   if (encoding === 'utf-8') {

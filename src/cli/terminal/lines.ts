@@ -1,7 +1,7 @@
-/** Cuts a stream of bytes into lines at each \n. Bytes stay as they are, \r included; nothing is decoded. */
+/** Splits a stream of bytes into lines at each \n. Nothing is decoded, and all other bytes are kept, including \r. */
 export class LineSplitter {
   readonly #lineBytesMax: number
-  /** The beginning of a line whose end has not come yet, in the pieces it came in. */
+  /** The chunks of a line whose \n has not arrived yet. */
   #begun: Buffer[] = []
   #begunBytes = 0
   #count = 0
@@ -10,7 +10,10 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax
   }
 
-  /** Yields the lines that end in `chunk`, without their \n, as views that are valid as long as `chunk` is. @throws RangeError for a line that is too long */
+  /**
+   * Yields the lines that end in `chunk`, without their \n, as views that are valid as long as `chunk` is.
+   * @throws RangeError  a line is too long
+   */
   *lines (chunk: Buffer): Generator<Buffer> {
     let at = 0
     for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, at)) {
@@ -26,7 +29,7 @@ export class LineSplitter {
     }
   }
 
-  /** Returns what came after the last \n, or undefined when there is nothing: the input ended with its line. */
+  /** Returns the bytes after the last \n, or undefined if the input ended with a \n. */
   last (): Buffer | undefined {
     return this.#begunBytes === 0 ? undefined : this.#complete(Buffer.alloc(0))
   }

@@ -5,9 +5,9 @@ export interface Progress {
 }
 
 /**
- * Returns undefined if stderr is no terminal.
- * @param format  with {bar}, {value}, {total}, {percentage} and {eta_formatted}
- * @param fields  what stands for further words of the format
+ * Starts a progress bar, or returns undefined if stderr is not a terminal.
+ * @param format  a template with {bar}, {value}, {total}, {percentage} and {eta_formatted}
+ * @param fields  the values of further placeholders in the template
  */
 export async function showProgress (
   format: string,
@@ -16,7 +16,8 @@ export async function showProgress (
 ): Promise<Progress | undefined> {
   if (!process.stderr.isTTY) return undefined
   const { SingleBar } = await import('cli-progress')
-  // The bar changes no terminal setting, so nothing has to be restored if the process is killed. The command handles signals.
+  // The bar changes no terminal setting, so nothing has to be restored if the process is killed. The command handles
+  // signals.
   const bar = new SingleBar({ format, stream: process.stderr, linewrap: true, gracefulExit: false })
   bar.start(total, 0, fields)
   return bar

@@ -11,7 +11,10 @@ export function watchStdout (): void {
   })
 }
 
-/** Waits until all output is written. Returns the first error; a reader that ended early, such as `head`, does not count as one. */
+/**
+ * Waits until all output is written. Returns the first error; a reader that ended early, such as `head`, does not count
+ * as one.
+ */
 export async function stdoutFailure (): Promise<NodeJS.ErrnoException | undefined> {
   await new Promise<void>(resolve => process.stdout.write('', () => setImmediate(resolve)))
   return failure?.code === 'EPIPE' ? undefined : failure
@@ -22,12 +25,12 @@ export const isStdoutClosed = (): boolean => failure !== undefined
 
 const gatheredBytes = 256 * 1024
 
-/** Gathers small writes to stdout. */
+/** Buffers small writes to stdout. */
 export class GatheredOutput {
   #parts: Uint8Array[] = []
   #bytes = 0
 
-  /** Time to {@link flush}. */
+  /** Whether the caller should {@link flush}. */
   get isFull (): boolean {
     return this.#bytes >= gatheredBytes
   }

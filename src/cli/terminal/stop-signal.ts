@@ -5,7 +5,8 @@ const sameSignalMs = 500
 const exitCodes = { SIGINT: 130, SIGTERM: 143 } as const
 
 /**
- * Calls `stop` at the first SIGINT or SIGTERM, with the exit code for that signal. A later signal ends the process at once.
+ * Calls `stop` at the first SIGINT or SIGTERM, with the exit code for that signal. A later signal ends the process at
+ * once.
  * @returns a function that restores the default behaviour of both signals
  */
 export function onStopSignal (stop: (exitCode: number) => void): () => void {

@@ -1,8 +1,8 @@
-/** Tables and counts as all commands print them. */
+/** Formats tables and counts for all commands. */
 import CliTable from 'cli-table3'
 import { printable } from '../../base/text/printable.ts'
 
-/** Text of users stays in its cell. */
+/** A table that escapes unprintable characters, so that user input stays within its cell. */
 export class Table {
   readonly #table: InstanceType<typeof CliTable>
 

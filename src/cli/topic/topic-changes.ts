@@ -1,4 +1,4 @@
-/** topic add-partitions, delete-records. */
+/** Implements `topic add-partitions` and `topic delete-records`. */
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
@@ -24,10 +24,10 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   printResult(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
 }
 
-/** From here on an offset that no partition has is probably a time in seconds or milliseconds, and would delete everything. */
+/** An offset at least this large that no partition has reached is probably a Unix time, and would delete everything. */
 const secondsLeast = 1e9
 
-/** What a partition has before and after; equal where nothing is deleted. */
+/** A partition's first offset before and after the deletion. The two are equal if nothing is deleted. */
 interface Deletion {
   readonly partition: number
   readonly firstOffset: number

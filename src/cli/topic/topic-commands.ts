@@ -1,4 +1,4 @@
-/** create-topic, topic alter, list-topics, describe-topic, delete-topic. */
+/** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { suggestion } from '../../base/text/nearest.ts'
@@ -55,7 +55,7 @@ function settingsOf ({ settings = [] }: ClientFlags): Setting[] {
   })
 }
 
-/** When the broker does not know a setting, the error also names the most similar one. */
+/** Runs the change. If the broker does not know a setting, the error also suggests the most similar one. */
 async function suggesting (settings: readonly Setting[], change: () => Promise<void>): Promise<void> {
   try {
     await change()
@@ -99,7 +99,7 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
 }
 
 export async function describeTopic ({ config, cluster }: Session, { json }: ClientFlags): Promise<void> {
-  // A partition without a leader has no offsets to tell, and brokers may keep those of internal topics to themselves.
+  // Offsets are not requested for leaderless partitions, nor for internal topics, whose offsets a broker may withhold.
   const { topic, offsets } = await cluster.topicWithOffsets(
     requireTopic(config),
     ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)

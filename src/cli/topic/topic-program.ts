@@ -1,4 +1,7 @@
-/** `ringmq topic …`: its commands with their flags and help. Four of them also have the original's names, such as `create-topic`. */
+/**
+ * Defines the `ringmq topic` commands, with their flags and help. Four of them also have a legacy top-level name, such
+ * as `create-topic`.
+ */
 import type { Command } from 'commander'
 import { addClientFlags, addConnectionFlags, type Session, withSession, withTopicSettings } from '../client-session.ts'
 import { examples } from '../help.ts'
@@ -6,13 +9,13 @@ import type { TopicFlags } from './topic-changes.ts'
 
 interface TopicCommand {
   readonly name: string
-  /** Without the group `topic`; such a command takes all flags of the original's. */
+  /** The legacy top-level name. A command that has one accepts all flags of the legacy command line. */
   readonly original?: string
   readonly about: string
-  /** Of the flags that all commands of the original take. */
+  /** The shared legacy flags that this command uses and shows in its help. */
   readonly uses?: readonly string[]
   readonly flags?: ReadonlyArray<[flag: string, about: string]>
-  /** `--config` can also be a setting of the topic. */
+  /** Whether `--config` also accepts topic settings. */
   readonly hasSettings?: boolean
   readonly examples: readonly string[]
   readonly note?: string

@@ -1,4 +1,4 @@
-/** transactions list, describe, abort: what an operator does when consumers wait for transactions. */
+/** Implements `transactions list`, `describe` and `abort`, for transactions that hold up consumers. */
 import { systemClock } from '../../base/clock.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { isOpen, openStates, TransactionAdmin, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
@@ -90,10 +90,9 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
 }
 
 /**
- * The coordinator also accepts the request if the producer has ended the transaction first, so only the state after it
- * tells the outcome. It describes the same transaction while the epoch has grown by at most one.
- *
- * @returns undefined if the transaction was aborted
+ * Returns why the abort did not succeed, or undefined if it did. The coordinator also accepts the request if the
+ * producer has already ended the transaction, so only the state afterwards shows the outcome. That state describes the
+ * same transaction if the epoch has grown by at most one.
  */
 function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
   const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity

@@ -1,4 +1,4 @@
-/** `ringmq transactions …`: its commands with their flags and help. */
+/** Defines the `ringmq transactions` commands, with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { collect } from '../client-session.ts'

@@ -1,4 +1,4 @@
-/** How the `transactions` commands show them: for people in tables, for programs as JSON. */
+/** Formats transactions for the `transactions` commands, as tables or as JSON. */
 import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import { type HeldPartition, isOpen, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
@@ -7,7 +7,7 @@ import { plural, Table } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const unknown = '-'
-/** An id can have 1,024 bytes. `describe` and --json show all of it. */
+/** The list shortens ids, which can have 1,024 bytes, to this length. `describe` and --json show them in full. */
 const idLengthMax = 64
 
 export const countPartitions = (topics: readonly AssignedTopic[]): number =>
@@ -16,7 +16,7 @@ export const countPartitions = (topics: readonly AssignedTopic[]): number =>
 const ageOf = ({ startedMs }: TransactionInfo, nowMs: number): string =>
   startedMs === null ? unknown : spanAsText(Math.max(0, nowMs - startedMs))
 
-/** Keeps both ends: ids often differ only in a number at the end. */
+/** Shortens an id in the middle, because ids often differ only in a number at the end. */
 function shortId (id: string): string {
   const characters = [...id]
   return characters.length <= idLengthMax
@@ -27,7 +27,7 @@ function shortId (id: string): string {
 const topicName = (topic: string, deleted: ReadonlySet<string>): string =>
   deleted.has(topic) ? `(deleted topic ${topic.slice(0, 8)})` : topic
 
-/** @param deleted  the ids that stand in place of the names of deleted topics */
+/** @param deleted  the topic ids that appear in place of the names of deleted topics */
 export function transactionsAsText (
   transactions: readonly TransactionInfo[],
   deleted: ReadonlySet<string>,
@@ -99,7 +99,10 @@ export function transactionAsText (
   return lines.join('\n')
 }
 
-/** Offsets behind the first message of this transaction, if consumers stop there; 0: another one stops them, or nobody. Null: unknown. */
+/**
+ * Returns the number of offsets that this transaction holds up, or null if that is unknown. The result is 0 unless the
+ * last stable offset is the transaction's first offset.
+ */
 function heldCount (
   { firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>
 ): number | null {

@@ -1,6 +1,6 @@
 /**
- * Makes a group's offsets part of a transaction, before TxnOffsetCommit up to version 4 writes them.
- * Version 2 adds PRODUCER_FENCED, 4 TRANSACTION_ABORTABLE.
+ * Adds a group's offsets to a transaction. It precedes TxnOffsetCommit up to version 4 of that API. Version 2 adds
+ * PRODUCER_FENCED, and 4 adds TRANSACTION_ABORTABLE.
  */
 import { defineApi } from '../api.ts'
 import { int16, int32, int64, string } from '../schema.ts'

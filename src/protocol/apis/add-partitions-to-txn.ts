@@ -1,6 +1,7 @@
 /**
- * Makes partitions participants of a transaction. One transaction up to version 3, several in `transactions` from 4, where
- * `verifyOnly` asks whether the partitions take part already. Version 2 adds PRODUCER_FENCED, 5 TRANSACTION_ABORTABLE.
+ * Adds partitions to a transaction. A request has one transaction up to version 3, and several in `transactions` from
+ * version 4, where `verifyOnly` only checks that the partitions are already in the transaction. Version 2 adds
+ * PRODUCER_FENCED, and 5 adds TRANSACTION_ABORTABLE.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'

@@ -1,4 +1,4 @@
-/** Replaces all settings of a resource: what is not named goes back to its default. */
+/** Replaces all settings of a resource. Settings that the request leaves out return to their defaults. */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'
 

@@ -1,8 +1,8 @@
 /**
- * Moves partitions to other replicas, the preferred leader first; `replicas` null takes back a move that is under way.
- * The answer comes when the intent is kept; ListPartitionReassignments tells what is still moving.
+ * Reassigns partitions to other replicas, with the preferred leader first. A null `replicas` cancels a reassignment in
+ * progress. The broker responds once the target is stored; ListPartitionReassignments reports the progress.
  *
- * Version 1 lets a client forbid that a partition gets more or fewer replicas than it has.
+ * Version 1 lets a client forbid a change of the replication factor.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string } from '../schema.ts'

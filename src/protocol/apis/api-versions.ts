@@ -1,6 +1,6 @@
 /**
- * What the broker speaks. The first request on a connection, sent before the client knows any version: one in a version that we
- * do not know is answered in version 0 with UNSUPPORTED_VERSION and the list of APIs.
+ * Lists the APIs and versions that the broker supports. A client sends this request first, before it knows any version.
+ * The broker responds to an unknown version in version 0, with UNSUPPORTED_VERSION and the list of APIs.
  *
  * Version 3 adds the client's software to the request and features to the response; 4 lets a feature start at 0.
  */

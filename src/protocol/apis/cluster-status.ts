@@ -1,6 +1,7 @@
 /**
- * The cluster as its active controller sees it; Kafka has parts of this in DescribeCluster and DescribeQuorum. `silentMs`: how long
- * ago somebody was last heard of, -1 for never. `behind`: replicas of a broker that are not in sync.
+ * Describes the cluster as its active controller sees it. Kafka has parts of this in DescribeCluster and
+ * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
+ * `behind` counts a broker's replicas that are not in sync.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, uuid } from '../schema.ts'

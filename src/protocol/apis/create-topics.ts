@@ -1,7 +1,9 @@
 /**
- * Creates topics. -1 partitions or replicas ask for the broker's default, and must be -1 where `assignments` are given.
+ * Creates topics. A partition count or replication factor of -1 selects the broker's default; both must be -1 if
+ * `assignments` are given.
  *
- * Version 5 answers with the number of partitions and the settings that apply (`configs` null: not allowed to see them), 7 with the topic id.
+ * Version 5 adds the partition count and the effective settings to the response (`configs` is null if the client may
+ * not see them), and 7 adds the topic id.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string, uuid, zeroUuid } from '../schema.ts'

@@ -1,4 +1,6 @@
-/** Cancels pending messages. The state in the answer says whether that was possible: `cancelled`, or how the message had ended before. */
+/**
+ * Cancels pending messages. The response has the state `cancelled`, or the outcome of a message that had already ended.
+ */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Lists the pending messages of partitions by the time at which they are due, in pages: the next one begins behind the last message of
- * the one before. With `limit` 0 it tells the totals alone.
+ * Lists the pending messages of partitions by due time, in pages. Each page starts after the last message of the
+ * previous one. With a `limit` of 0, the response has only the totals.
  */
 import { defineApi } from '../api.ts'
 import { array, int32, int64 } from '../schema.ts'
@@ -12,16 +12,16 @@ export const delayedList = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** Due at `fromMs` or later, and before `untilMs`; -1: no end. */
+    /** Selects messages that are due at or after `fromMs` and before `untilMs`. An `untilMs` of -1 means no end. */
     fromMs: int64().or(0),
     untilMs: int64().or(-1),
-    /** Messages of each partition, at most 1,000. */
+    /** The maximum number of messages per partition, at most 1,000. */
     limit: int32().or(100),
     topics: array({
       ...topicName,
       partitions: array({
         index: int32(),
-        /** Of the messages that are due exactly at `fromMs`, those above this offset. */
+        /** Messages that are due exactly at `fromMs` are listed only if their offset is above this one. */
         afterOffset: int64().or(-1)
       })
     })
@@ -35,11 +35,11 @@ export const delayedList = defineApi({
         ...partitionError,
         pending: int64().or(0),
         pendingBytes: int64().or(0),
-        /** Since this broker leads the partition. */
+        /** `delivered`, `cancelled` and `failed` count from when this broker became the partition's leader. */
         delivered: int64().or(0),
         cancelled: int64().or(0),
         failed: int64().or(0),
-        /** Milliseconds since 1970; -1: nothing is pending. */
+        /** The next due time in milliseconds since 1970, or -1 if nothing is pending. */
         nextDueMs: int64().or(-1),
         messages: array(pendingMessage).or([])
       })

@@ -1,6 +1,7 @@
 /**
- * Stores messages that are delivered later, in any topic. The records are those of Produce, and their headers say when (`ringmq-deliver-at`,
- * `ringmq-delay-ms` or `ringmq-delay-level`); a record without one is delivered at once. Answered when the batch is committed.
+ * Stores messages for later delivery, in any topic. The records are as in Produce, and a header gives the time
+ * (`ringmq-deliver-at`, `ringmq-delay-ms` or `ringmq-delay-level`). A record without such a header is delivered at
+ * once. The broker responds when the batch is committed.
  */
 import { defineApi } from '../api.ts'
 import { batchesResponse, batchesStored } from '../pending-message.ts'

@@ -1,4 +1,4 @@
-/** Tells the state of pending messages, and how those ended that are remembered. */
+/** Returns the state of pending messages, or the outcome of ended ones if the broker still remembers it. */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'
 

@@ -1,4 +1,7 @@
-/** Gives pending messages another time. The state in the answer is `waiting`, or how the message had ended before. */
+/**
+ * Changes the due time of pending messages. The response has the state `waiting`, or the outcome of a message that had
+ * already ended.
+ */
 import { defineApi } from '../api.ts'
 import { array, int32, int64, string } from '../schema.ts'
 import { messagesResponse, topicName } from '../pending-message.ts'
@@ -16,7 +19,7 @@ export const delayedReschedule = defineApi({
         messages: array({
           offset: int64().or(-1),
           ownId: string().nullable().or(null),
-          /** Milliseconds since 1970. */
+          /** The new due time in milliseconds since 1970. */
           dueMs: int64()
         })
       })

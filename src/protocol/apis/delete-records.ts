@@ -1,4 +1,7 @@
-/** Deletes what lies below an offset; -1 stands for the high watermark. The answer's low watermark is the first offset left. */
+/**
+ * Deletes the records below an offset, where -1 means the high watermark. The low watermark in the response is the
+ * first remaining offset.
+ */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 

@@ -1,4 +1,7 @@
-/** The cluster's id, controller and brokers. `endpointType` 1 asks for brokers, 2 for controllers. Version 2 can list fenced brokers. */
+/**
+ * Returns the cluster's id, controller and brokers. `endpointType` 1 requests brokers, and 2 controllers. Version 2 can
+ * list fenced brokers.
+ */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'
 

@@ -1,8 +1,11 @@
 /**
- * Settings of topics (`resourceType` 2), brokers (4) and others. `configurationKeys` null asks for all.
+ * Returns the settings of topics (`resourceType` 2), brokers (4) and other resources. A null `configurationKeys`
+ * requests all settings.
  *
- * `configSource` and a synonym's `source`: 1 the topic's own, 2 and 3 a broker's dynamic one and their default, 4 the broker's file, 5 the default.
- * `configType` from version 3: 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password.
+ * `configSource` and a synonym's `source`: 1 topic setting, 2 dynamic broker setting, 3 dynamic default of all brokers,
+ * 4 static broker setting, 5 default.
+ *
+ * `configType`, from version 3: 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'

@@ -1,4 +1,7 @@
-/** State and members of groups. Version 4 adds static members, 6 an error text and GROUP_ID_NOT_FOUND. */
+/**
+ * Returns the state and members of groups. Version 4 adds static members, and 6 adds an error message and
+ * GROUP_ID_NOT_FOUND.
+ */
 import { defineApi } from '../api.ts'
 import { array, bool, byteString, int16, int32, string } from '../schema.ts'
 

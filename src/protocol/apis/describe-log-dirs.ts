@@ -1,4 +1,7 @@
-/** Where a broker keeps its replicas, and how large they are; `topics` null asks for all. Version 4 adds the size of the disk. */
+/**
+ * Returns the folders and sizes of a broker's replicas. A null `topics` requests all of them. Version 4 adds the size
+ * of the disk.
+ */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
 

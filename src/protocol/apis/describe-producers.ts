@@ -1,4 +1,4 @@
-/** The idempotent producers that partitions remember, for who looks for one that hangs. */
+/** Returns the producer state of partitions, for tools that look for hanging transactions. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 

@@ -1,9 +1,9 @@
 /**
- * The state of a Raft group, told by its leader: who votes, who only follows, and how far each has come. Kafka's clients ask for
- * partition 0 of `__cluster_metadata`, the group that keeps the cluster's metadata.
+ * Returns the state of a Raft group as its leader sees it: the voters, the observers, and the log end offset of each.
+ * Kafka's clients request partition 0 of `__cluster_metadata`, the group that stores the cluster's metadata.
  *
- * Version 1 adds when a replica was last heard of and last had everything, in wall-clock milliseconds; 2 their directories,
- * error messages, and where the voters are reached.
+ * Version 1 adds the times at which a replica was last heard from and last caught up, in wall-clock milliseconds.
+ * Version 2 adds directory ids, error messages and the voters' addresses.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string, uint16, uuid, zeroUuid } from '../schema.ts'

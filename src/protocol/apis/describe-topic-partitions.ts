@@ -1,4 +1,7 @@
-/** Metadata in pages: where the answer would pass `responsePartitionLimit`, `nextCursor` says where to go on. No topics: all of them. */
+/**
+ * Returns topic metadata in pages. If the response would exceed `responsePartitionLimit`, `nextCursor` gives the start
+ * of the next page. An empty `topics` requests all topics.
+ */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string, struct, uuid } from '../schema.ts'
 

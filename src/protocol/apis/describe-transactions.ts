@@ -1,4 +1,7 @@
-/** What a coordinator knows of transactional ids: state, producer, and the partitions that still wait for the end of the transaction. */
+/**
+ * Returns the coordinator's view of transactional ids: the state, the producer, and the partitions that still wait for
+ * the end of the transaction.
+ */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 

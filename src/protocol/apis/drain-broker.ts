@@ -1,6 +1,6 @@
 /**
- * Keeps new partitions from a broker and moves those that it has to others; `drain` false lets it take partitions again.
- * Asked again, it says how many replicas the broker still holds.
+ * Moves a broker's replicas to other brokers and stops placing new ones on it. A false `drain` undoes the drain. A
+ * client can repeat the request to poll how many replicas are left.
  */
 import { defineApi } from '../api.ts'
 import { bool, int16, int32, string } from '../schema.ts'

@@ -1,8 +1,9 @@
 /**
- * Hands partitions over to another leader. `electionType` 0 asks for the preferred one, the first of the replicas; 1 for any replica
- * that lives, where none that is in sync does. `topics` null asks for all partitions: those that need nothing are left out of the answer.
+ * Elects new leaders for partitions. `electionType` 0 elects the preferred leader, which is the first replica. Type 1
+ * requests an unclean election: any running replica, if no in-sync replica is available. A null `topics` selects all
+ * partitions, and the response then omits those that need no election.
  *
- * Version 1 adds the type and an error for the whole answer.
+ * Version 1 adds the election type and a top-level error code.
  */
 import { defineApi } from '../api.ts'
 import { array, int8, int16, int32, string } from '../schema.ts'

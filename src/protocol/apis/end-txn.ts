@@ -1,6 +1,6 @@
 /**
- * Commits or aborts a transaction. Version 2 adds PRODUCER_FENCED, 4 TRANSACTION_ABORTABLE. From version 5 on each
- * transaction has an epoch of its own: the answer holds the identity for the next one.
+ * Commits or aborts a transaction. Version 2 adds PRODUCER_FENCED, and 4 adds TRANSACTION_ABORTABLE. From version 5 on,
+ * each transaction has its own epoch, and the response has the producer id and epoch for the next one.
  */
 import { defineApi } from '../api.ts'
 import { bool, int16, int32, int64, string } from '../schema.ts'

@@ -1,10 +1,10 @@
 /**
  * Reads record batches, waiting up to `maxWaitMs` for `minBytes`.
  *
- * From version 7 a session remembers the partitions: later requests name only what changed and, in `forgottenTopics`, what to drop.
- * Version 9 fences by leader epoch, 12 tells where logs diverge and who leads now, 13 names topics by id,
- * 15 moves the replica id to a tagged field, 16 adds the leaders' addresses. `replicaId` is -1 for consumers.
- * Versions below 10 must not be given zstd batches.
+ * From version 7 on, a fetch session remembers the partitions: later requests list only the changed ones, and the
+ * removed ones in `forgottenTopics`. Version 9 fences by leader epoch, 12 reports the diverging epoch and the current
+ * leader, 13 names topics by id, 15 moves the replica id to a tagged field, and 16 adds the leaders' addresses.
+ * `replicaId` is -1 for consumers. Responses below version 10 must not contain zstd batches.
  */
 import { defineApi } from '../api.ts'
 import {

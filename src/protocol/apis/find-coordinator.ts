@@ -1,4 +1,7 @@
-/** Which broker coordinates a group (`keyType` 0) or a transactional id (1). Up to version 3 one `key` is asked for, from 4 several. */
+/**
+ * Finds the coordinator of a group (`keyType` 0) or a transactional id (1). A request has one `key` up to version 3,
+ * and several from version 4.
+ */
 import { defineApi } from '../api.ts'
 import { array, int8, int16, int32, string } from '../schema.ts'
 

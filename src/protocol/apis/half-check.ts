@@ -1,7 +1,7 @@
 /**
- * A producer waits for half messages of its group that are late, to say what became of their transactions: with `halfCommit` or `halfRollback`,
- * or not at all, and then the group is asked again. The producer opens the connection, so that the broker needs to reach nobody. Other requests
- * on the connection wait behind this one.
+ * A producer long-polls for the overdue half messages of its group. It decides each one with `halfCommit` or
+ * `halfRollback`; otherwise the broker checks with the group again later. Polling means that the broker never has to
+ * connect to a producer. Later requests on the connection wait behind this one.
  */
 import { defineApi } from '../api.ts'
 import { array, byteString, int32, string } from '../schema.ts'
@@ -14,9 +14,9 @@ export const halfCheck = defineApi({
   flexibleSince: 0,
   request: {
     groupId: string(),
-    /** After that the answer comes without messages; at most five minutes. */
+    /** After this time, at most five minutes, the broker responds without messages. */
     maxWaitMs: int32(),
-    /** Messages of each partition, at most 100. */
+    /** The maximum number of messages per partition, at most 100. */
     limit: int32().or(100),
     topics: array({
       ...topicName,

@@ -1,6 +1,6 @@
 /**
- * Commits half messages. The state in the answer says whether that was possible: `delivered`, with the offset at which consumers find the
- * message, or how it was decided before.
+ * Commits half messages. The response has the state `delivered` with the offset at which consumers find the message, or
+ * the outcome of a message that was already decided.
  */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'

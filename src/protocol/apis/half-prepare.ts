@@ -1,6 +1,6 @@
 /**
- * Stores half messages: consumers get them when they are committed. The records are those of Produce, with a header `ringmq-transaction` each,
- * see `pending/half-terms.ts`. Answered when the batch is committed.
+ * Stores half messages, which consumers see only after `halfCommit`. The records are as in Produce, each with a
+ * `ringmq-transaction` header; see `pending/half-terms.ts`. The broker responds when Raft has committed the batch.
  */
 import { defineApi } from '../api.ts'
 import { batchesResponse, batchesStored } from '../pending-message.ts'

@@ -1,4 +1,7 @@
-/** Drops half messages. The state in the answer says whether that was possible: `rolledBack`, or how the message was decided before. */
+/**
+ * Rolls back half messages. The response has the state `rolledBack`, or the outcome of a message that was already
+ * decided.
+ */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'
 

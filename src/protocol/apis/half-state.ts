@@ -1,4 +1,4 @@
-/** Tells how many half messages partitions have that are not decided, and lists them in pages by offset. */
+/** Counts the undecided half messages of partitions, and lists them by offset, in pages. */
 import { defineApi } from '../api.ts'
 import { array, bool, int32, int64 } from '../schema.ts'
 import { partitionError, pendingMessage, topicName } from '../pending-message.ts'
@@ -9,15 +9,15 @@ export const halfState = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** Lists only those that wait for an operator. */
+    /** Whether to list only the messages that wait for an operator's decision. */
     inDoubtOnly: bool().or(false),
-    /** Messages of each partition, at most 1,000. */
+    /** The maximum number of messages per partition, at most 1,000. */
     limit: int32().or(100),
     topics: array({
       ...topicName,
       partitions: array({
         index: int32(),
-        /** Lists those above this offset. */
+        /** Only messages above this offset are listed. */
         afterOffset: int64().or(-1)
       })
     })
@@ -29,7 +29,7 @@ export const halfState = defineApi({
       partitions: array({
         index: int32(),
         ...partitionError,
-        /** Their producers are asked. */
+        /** The number of half messages that the broker is still checking with their producers. */
         prepared: int64().or(0),
         inDoubt: int64().or(0),
         messages: array(pendingMessage).or([])

@@ -1,4 +1,7 @@
-/** A member of a classic group says that it lives, and learns whether a new round has begun. Version 3 adds static members. */
+/**
+ * Keeps the session of a classic group's member alive, and tells the member whether a rebalance has begun. Version 3
+ * adds static members.
+ */
 import { defineApi } from '../api.ts'
 import { int16, int32, string } from '../schema.ts'
 

@@ -1,4 +1,4 @@
-/** Changes single settings. `configOperation`: 0 set, 1 delete, 2 append to a list, 3 take out of a list. */
+/** Changes individual settings. `configOperation`: 0 set, 1 delete, 2 append to a list, 3 remove from a list. */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'
 

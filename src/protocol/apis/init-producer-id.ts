@@ -1,6 +1,6 @@
 /**
- * Gives an idempotent or transactional producer its id and epoch. Version 3 lets a producer that has both ask for the next epoch.
- * Version 6 belongs to two-phase commit, which its author calls unstable: it is left out.
+ * Gives an idempotent or transactional producer its id and epoch. Version 3 lets a producer that has both bump its
+ * epoch. Version 6 is left out: it belongs to two-phase commit, which Kafka marks as unstable.
  */
 import { defineApi } from '../api.ts'
 import { int16, int32, int64, string } from '../schema.ts'

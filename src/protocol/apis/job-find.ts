@@ -1,4 +1,4 @@
-/** Looks at jobs: at one by its id, or at those that leave a state of a tube first. */
+/** Peeks at jobs: one job by its id, or the next jobs of a tube in a given state. */
 import { defineApi } from '../api.ts'
 import { jobsError, reservedJob } from '../jobs.ts'
 import { array, bool, byteString, int32, int64, int8, string } from '../schema.ts'
@@ -9,28 +9,31 @@ export const jobFind = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** 0: by tube and state. */
+    /** The id of the job, or 0 to select by tube and state. */
     id: int64().or(0),
     tube: string().or(''),
     /** 0: ready, 1: delayed, 2: reserved, 3: buried. */
     state: int8().or(0),
     withBody: bool().or(false),
-    /** By tube and state: at most 1,000. */
+    /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1)
   },
   response: {
     ...jobsError,
-    /** In their order. There can be fewer than asked for, as the bodies of an answer have 1 MiB in all; a larger one comes alone. */
+    /**
+     * The jobs in queue order. There can be fewer than requested, because the bodies in a response are limited to 1 MiB
+     * in total. A larger job is returned alone.
+     */
     jobs: array({
       ...reservedJob,
       state: int8(),
       createdMs: int64(),
       delayMs: int64(),
-      /** Until it is due, or its reservation ends. */
+      /** The time until the job is due, or until its reservation expires. */
       remainingMs: int64(),
-      /** How often it was reserved, also before it was last kicked. */
+      /** The total number of reservations, including those before the job was last kicked. */
       reserves: int32(),
-      /** Since the present leader leads, like the three behind it. */
+      /** `timeouts`, `releases`, `buries` and `kicks` count from the election of the current leader. */
       timeouts: int32(),
       releases: int32(),
       buries: int32(),

@@ -1,4 +1,4 @@
-/** Says what becomes of jobs. Answered when that is committed. */
+/** Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed. */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
 import { array, bool, int16, int64, int8 } from '../schema.ts'
@@ -11,15 +11,15 @@ export const jobFinish = defineApi({
   request: {
     jobs: array({
       id: int64(),
-      /** Of the reservation; 0: nobody has the job. */
+      /** The token of the reservation, or 0 for a job that is not reserved. */
       token: int64().or(0),
-      /** 0: deleted, 1: ready, 2: buried, 3: goes on, with its whole time again. */
+      /** The new state. 0: deleted, 1: ready, 2: buried, 3: still reserved, with its full time to run again. */
       to: int8(),
-      /** Before it is ready. */
+      /** The delay before the job becomes ready. */
       delayMs: int64().or(0),
-      /** -1: it keeps its own. */
+      /** The new priority, or -1 to keep the current one. */
       priority: int64().or(-1),
-      /** A reserved job that becomes ready gets its attempt back. Ignored below feature level 8. */
+      /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
       postpone: bool().tagged(0)
     })
   },
@@ -27,9 +27,9 @@ export const jobFinish = defineApi({
     ...jobsError,
     jobs: array({
       errorCode: int16().or(0),
-      /** False: the job is gone, or somebody else's, and nothing has changed. */
+      /** False if nothing was changed, because the job is gone or reserved by another worker. */
       isDone: bool(),
-      /** The same token did it before: whoever had no answer and asks again is told so. */
+      /** True for a retry: an earlier request with the same token has already made this change. */
       isRepeated: bool().or(false)
     }).or([])
   }

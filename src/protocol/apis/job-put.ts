@@ -1,4 +1,7 @@
-/** Puts jobs into tubes: all of them, or none. Answered when they are committed. As all requests about jobs it goes to the leader of partition 0 of `__jobs`. */
+/**
+ * Puts jobs into tubes atomically. The broker responds when they are committed. Like all job requests, this one goes to
+ * the leader of partition 0 of `__jobs`.
+ */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
 import { array, byteString, int32, int64, string } from '../schema.ts'
@@ -11,21 +14,24 @@ export const jobPut = defineApi({
   request: {
     jobs: array({
       tube: string(),
-      /** The smallest goes first; 0 to 2^32 - 1. */
+      /** From 0 to 2^32 - 1. The job with the smallest number is reserved first. */
       priority: int64(),
       delayMs: int64().or(0),
-      /** How long a worker may have the job without a sign of life. */
+      /** The time to run: how long a reservation lasts unless the worker touches the job. */
       ttrMs: int64(),
-      /** Unique in its tube, up to 255 bytes: while there is such a job, in whatever state, no other one is put. */
+      /**
+       * An idempotency key of up to 255 bytes. While the tube has a job with this key, in any state, no second job is
+       * put.
+       */
       ownId: string().or(''),
       body: byteString()
     })
   },
   response: {
     ...jobsError,
-    /** In the order of the jobs. */
+    /** The ids of the jobs, in the order of the request. */
     ids: array(int64()).or([]),
-    /** Indexes of the jobs that were there before, by their own ids: nothing of them has changed. */
+    /** The indexes of the jobs whose idempotency keys already existed. The existing jobs are unchanged. */
     known: array(int32()).or([])
   }
 })

@@ -1,7 +1,8 @@
 /**
- * Reserves jobs for a worker. The answer waits until there are some; other requests on the connection wait behind it.
+ * Reserves jobs for a worker. The broker holds the response until jobs are ready, and later requests on the connection
+ * wait behind it.
  *
- * Whoever gets no answer asks again with the same token, and gets the same jobs.
+ * A worker that gets no response retries with the same token, and gets the same jobs.
  */
 import { defineApi } from '../api.ts'
 import { jobsError, reservedJob } from '../jobs.ts'
@@ -14,14 +15,20 @@ export const jobReserve = defineApi({
   flexibleSince: 0,
   request: {
     tubes: array(string()).or([]),
-    /** One certain job, in place of the next ones of tubes; 0: none. */
+    /** A specific job to reserve, or 0 for the next jobs of `tubes`. */
     id: int64().or(0),
     limit: int32().or(1),
-    /** Chosen by the worker, another one for each request: ends of these reservations name it. At random from 1 to 2^53 - 1. */
+    /**
+     * A random number from 1 to 2^53 - 1 that the worker chooses anew for each request. `jobFinish` identifies the
+     * reservations by it.
+     */
     token: int64(),
-    /** At most a minute. */
+    /** The longest wait for a job, at most a minute. */
     maxWaitMs: int32().or(0),
-    /** The request before this one, with the same token, is to wait no longer. It may bring jobs all the same; this one brings none. */
+    /**
+     * Ends the wait of the previous request with the same token. That request may still return jobs; this one returns
+     * none.
+     */
     endsWait: bool().or(false)
   },
   response: {

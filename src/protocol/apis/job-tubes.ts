@@ -1,4 +1,4 @@
-/** Lists tubes; or makes the buried or delayed jobs of one ready, or pauses it. */
+/** Lists tubes, kicks the buried or delayed jobs of one tube, or pauses a tube. */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
 import { array, int32, int64, string } from '../schema.ts'
@@ -9,35 +9,35 @@ export const jobTubes = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** Empty: all. */
+    /** The name of the tube, or empty to list all tubes. */
     tube: string().or(''),
-    /** Makes so many buried jobs ready, or delayed ones if none is buried. */
+    /** The maximum number of buried jobs to make ready. If none is buried, delayed jobs are kicked instead. */
     kick: int32().or(0),
-    /** None of its jobs is given out for so long; 0: its pause ends; -1: neither. */
+    /** The time for which no job of the tube can be reserved. 0 ends a pause, and -1 changes nothing. */
     pauseMs: int64().or(-1),
-    /** Tubes in the answer. */
+    /** The maximum number of tubes in the response. */
     limit: int32().or(10_000)
   },
   response: {
     ...jobsError,
     kicked: int32().or(0),
-    /** When nothing of it is to be changed. */
+    /** The tubes, which are listed only if the request neither kicks nor pauses. */
     tubes: array({
       name: string(),
-      /** Of the ready ones, those with a priority below 1024. */
+      /** The number of ready jobs with a priority below 1024. */
       urgent: int64(),
       ready: int64(),
       delayed: int64(),
       reserved: int64(),
       buried: int64(),
-      /** How long the job that is ready for longest has been so. */
+      /** The longest time that a ready job has been waiting. */
       oldestReadyMs: int64(),
-      /** Requests that wait for a job of it. */
+      /** The number of reserve requests that wait for a job of this tube. */
       waiting: int32(),
-      /** Connections of beanstalkd's protocol. */
+      /** `using` and `watching` count beanstalkd connections. */
       using: int32(),
       watching: int32(),
-      /** Since the present leader leads, like the three behind it. */
+      /** `put`, `deleted`, `timeouts` and `pauses` count from the election of the current leader. */
       put: int64(),
       deleted: int64(),
       timeouts: int64(),
@@ -45,7 +45,7 @@ export const jobTubes = defineApi({
       pauseMs: int64(),
       pauseLeftMs: int64()
     }).or([]),
-    /** Tubes beyond the limit. */
+    /** The number of tubes that `limit` left out. */
     omitted: int32().or(0)
   }
 })

@@ -1,8 +1,9 @@
 /**
- * Enters a classic group, or starts a new round in it. The answer comes when all members have joined; the leader gets `members`.
+ * Joins a classic group, or starts a rebalance in it. The coordinator responds when all members have joined, and only
+ * the group leader gets `members`.
  *
- * Version 1 adds the rebalance timeout, 4 the answer MEMBER_ID_REQUIRED to a first request, 5 static members, 8 a reason,
- * 9 lets the leader keep the assignment.
+ * Version 1 adds the rebalance timeout, 4 the error MEMBER_ID_REQUIRED for a first request, 5 static members, and 8 a
+ * reason. Version 9 lets the leader skip the assignment.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, byteString, int16, int32, string } from '../schema.ts'

@@ -1,4 +1,4 @@
-/** Members leave a group: one up to version 2, several from 3, each with a reason from 5. */
+/** Removes members from a group: one up to version 2, and several from version 3. Version 5 adds a reason for each. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

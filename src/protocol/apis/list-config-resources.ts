@@ -1,7 +1,8 @@
 /**
- * Names what has settings. `resourceTypes`, from version 1, are those of {@link describeConfigs}; none asks for all of them.
+ * Lists the resources that have settings. `resourceTypes`, from version 1, are those of {@link describeConfigs}; an
+ * empty list requests all types.
  *
- * Version 0 was called ListClientMetricsResources and asks for client metrics (16) alone.
+ * Version 0 was called ListClientMetricsResources and requests only client metrics (16).
  */
 import { defineApi } from '../api.ts'
 import { array, int8, int16, int32, string } from '../schema.ts'

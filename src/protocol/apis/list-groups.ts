@@ -1,4 +1,7 @@
-/** The groups that a broker coordinates, filtered by state from version 4 and by type from 5; an empty filter lets all through. */
+/**
+ * Lists the groups that a broker coordinates, filtered by state from version 4 and by type from version 5. An empty
+ * filter matches all groups.
+ */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

@@ -1,6 +1,7 @@
 /**
- * The offset of a point in time. Negative timestamps have meanings: -1 the end of the log, -2 its start, -3 (from version 7) the record
- * with the largest timestamp, -4 (8) the local start, -5 (9) the last tiered offset, -6 (11) the first one not yet tiered.
+ * Finds the offset for a timestamp. Negative timestamps are special: -1 the end of the log, -2 its start, -3 (from
+ * version 7) the record with the largest timestamp, -4 (8) the local start, -5 (9) the last tiered offset, -6 (11) the
+ * first offset that is not yet tiered.
  */
 import { defineApi } from '../api.ts'
 import { array, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'

@@ -1,4 +1,4 @@
-/** Partitions whose replicas are being moved; `topics` null asks for all. */
+/** Lists the reassignments in progress. A null `topics` requests all of them. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

@@ -1,6 +1,7 @@
 /**
- * The transactional ids that a broker coordinates. An empty filter lets all through. Version 1 adds a filter for how long a
- * transaction has been open. Version 2 has one by regular expression, which may run for any time: it is left out.
+ * Lists the transactional ids that a broker coordinates. An empty filter matches all ids. Version 1 adds a filter for
+ * how long a transaction has been open. Version 2 is left out, because its regular-expression filter could run for an
+ * unbounded time.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'

@@ -1,9 +1,9 @@
 /**
- * Brokers, topics, and who leads which partition.
+ * Returns the brokers, the topics, and the leader of each partition.
  *
- * `topics` null asks for all topics; in version 0, which cannot say null, an empty list does. Version 4 adds automatic creation,
- * 10 topic ids in answers, 12 topic ids in requests (then `name` is null), 13 an error for the whole answer.
- * Authorized operations are bit fields; -2^31 stands for "not asked for".
+ * A null `topics` requests all topics; in version 0, which has no null, an empty list does. Version 4 adds automatic
+ * creation, 10 topic ids in responses, 12 topic ids in requests (`name` is then null), and 13 a top-level error code.
+ * Authorized operations are bit fields, and -2^31 means "not requested".
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string, uuid, zeroUuid } from '../schema.ts'

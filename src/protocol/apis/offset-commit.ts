@@ -1,4 +1,7 @@
-/** Stores a group's positions. Up to version 4 with a time to keep them, from 6 with the leader epoch, from 7 static members, from 10 topics by id. */
+/**
+ * Commits a group's offsets. Versions up to 4 have a retention time. Version 6 adds the leader epoch, 7 static members,
+ * and 10 topic ids.
+ */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, saturatedInt64, string, uuid, zeroUuid } from '../schema.ts'
 

@@ -1,4 +1,4 @@
-/** Forgets stored positions of a group, except those of topics that its members read. */
+/** Deletes committed offsets of a group, except for topics that its members subscribe to. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

@@ -1,6 +1,7 @@
 /**
- * A group's stored positions; `topics` null asks for all. One group up to version 7, several in `groups` from 8.
- * Version 5 adds leader epochs, 7 waits for open transactions, 9 the member that asks, 10 topics by id.
+ * Returns a group's committed offsets. A null `topics` requests all of them. A request has one group up to version 7,
+ * and several in `groups` from version 8. Version 5 adds leader epochs, 7 `requireStable` for open transactions, 9 the
+ * requesting member, and 10 topic ids.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'

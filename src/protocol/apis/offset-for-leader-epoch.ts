@@ -1,4 +1,7 @@
-/** Where a leader epoch ends, so that a consumer or follower finds the point at which its log left the leader's. */
+/**
+ * Returns the end offset of a leader epoch, so that a consumer or follower can find where its log diverged from the
+ * leader's.
+ */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 

@@ -1,9 +1,10 @@
 /**
- * Stores messages of groups, each batch in the partition that its group belongs to. For programs that do not keep the table of `orderedSlots`
- * themselves.
+ * Stores ordered messages, routing each batch to the partition of its message group. It serves clients that do not
+ * cache the table of `orderedSlots` themselves.
  *
- * The answer names the partitions, in the order of the request. LEADER_NOT_AVAILABLE: the group had no partition until now, and has one when this
- * answer leaves, so the same request succeeds. NOT_LEADER_OR_FOLLOWER: another broker leads the partition and takes the batch.
+ * The response lists the partitions in the order of the request. LEADER_NOT_AVAILABLE means that the group had no
+ * partition and has now been assigned one, so a retry succeeds. NOT_LEADER_OR_FOLLOWER means that the batch must go to
+ * another broker, which leads the partition.
  */
 import { defineApi } from '../api.ts'
 import { batchesResponse, topicName } from '../pending-message.ts'

@@ -1,6 +1,7 @@
 /**
- * Tells the partitions of slots of message groups, and gives one to each that has none. A group's slot is the lowest 12 bits of the hash that
- * Kafka's clients use for keys (murmur2), over its name in UTF-8. A slot keeps its partition for as long as the topic is there.
+ * Returns the partitions of message-group slots, and assigns a partition to each requested slot that has none. A
+ * group's slot is the lowest 12 bits of the murmur2 hash of its name in UTF-8, the hash that Kafka's clients use for
+ * keys. A slot keeps its partition for as long as the topic exists.
  */
 import { defineApi } from '../api.ts'
 import { partitionError, topicName } from '../pending-message.ts'
@@ -13,13 +14,13 @@ export const orderedSlots = defineApi({
   flexibleSince: 0,
   request: {
     ...topicName,
-    /** Empty: all 4,096, as they are. */
+    /** An empty list returns all 4,096 slots without assigning any. */
     slots: array(int32())
   },
   response: {
     throttleTimeMs: int32().or(0),
     ...partitionError,
-    /** One for each slot asked for; -1: it has none yet. */
+    /** The partition of each requested slot, or -1 if the slot is not assigned yet. */
     partitions: array(int32()).or([])
   }
 })

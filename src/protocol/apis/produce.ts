@@ -1,11 +1,11 @@
 /**
- * Appends record batches. With acks 0 there is no answer.
+ * Appends record batches. With acks 0 there is no response.
  *
- * Versions 0 to 2 carry older record formats. They are advertised, because librdkafka compresses only where it sees them,
- * and answered with UNSUPPORTED_VERSION. Version 3 adds the transactional id, 7 allows zstd, 8 reports which record was bad,
- * 10 tells of a new leader, 13 names topics by id.
+ * Versions 0 to 2 carry older record formats, and the broker rejects them with UNSUPPORTED_VERSION. They are still
+ * advertised, because librdkafka compresses only if it sees them. Version 3 adds the transactional id, 7 allows zstd, 8
+ * reports which record was invalid, 10 reports the new leader, and 13 names topics by id.
  *
- * Tag 10000 is RingMQ's own. A response has it only if the request has, as not every client skips unknown tags.
+ * Tag 10000 is RingMQ's own. A response has it only if the request has it, because not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, byteString, int16, int32, int64, string, struct, uuid, zeroUuid } from '../schema.ts'
@@ -49,7 +49,7 @@ export const produce = defineApi({
           leaderId: int32().or(-1),
           leaderEpoch: int32().or(-1)
         }).since(10).nullable().tagged(0),
-        /** Messages of the batch that `ringmq.dedup` has left out. */
+        /** The number of messages in the batch that `ringmq.dedup` dropped as duplicates. */
         duplicateCount: int32().since(9).or(0).tagged(10000)
       })
     }),

@@ -1,4 +1,7 @@
-/** The leader hands in all assignments, every member gets its own. Version 3 adds static members, 5 the protocol for checking. */
+/**
+ * The group leader submits all assignments, and each member receives its own. Version 3 adds static members, and 5 adds
+ * the protocol type and name for validation.
+ */
 import { defineApi } from '../api.ts'
 import { array, byteString, int16, int32, string } from '../schema.ts'
 

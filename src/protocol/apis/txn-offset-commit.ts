@@ -1,6 +1,7 @@
 /**
- * Stores a group's positions that count once the transaction is committed. Version 2 adds leader epochs, 3 the member,
- * 4 TRANSACTION_ABORTABLE; from 5 on no AddOffsetsToTxn comes first. Version 6 (topics by id) is not in a Kafka release yet.
+ * Stages a group's offsets, which take effect when the transaction commits. Version 2 adds leader epochs, 3 the member,
+ * and 4 TRANSACTION_ABORTABLE. From version 5 on, no AddOffsetsToTxn precedes it. Version 6 (topic ids) is not in a
+ * Kafka release yet.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'

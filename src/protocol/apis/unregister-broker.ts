@@ -1,4 +1,4 @@
-/** Strikes a broker off the cluster for good: one that has stopped, and holds nothing any more. */
+/** Removes a broker from the cluster permanently. The broker must be stopped and must hold no replicas. */
 import { defineApi } from '../api.ts'
 import { int16, int32, string } from '../schema.ts'
 

@@ -1,8 +1,10 @@
 /**
- * Finalizes the level of features that all brokers of the cluster are to use. A level below 1 asks to take the feature away.
+ * Finalizes the feature levels that all brokers of the cluster use. A level below 1 requests the removal of the
+ * feature.
  *
- * `upgradeType` (from version 1, in place of `allowDowngrade`): 1 only raises, 2 lowers where nothing is lost, 3 lowers in any case.
- * Version 1 can only check, 2 has no results for each feature: the error for all of them stands above.
+ * `upgradeType` replaces `allowDowngrade` from version 1 on: 1 upgrade only, 2 safe (lossless) downgrade, 3 unsafe
+ * downgrade. Version 1 also adds `validateOnly`. Version 2 drops the results per feature and has only the top-level
+ * error.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'

@@ -1,6 +1,6 @@
 /**
- * Ends transactions in partitions: for tools that abort hanging ones. `transactionVersion` (from version 2) is 2 if each
- * transaction of the producer has an epoch of its own.
+ * Writes transaction markers to partitions, for tools that abort hanging transactions. `transactionVersion` (from
+ * version 2) is 2 if each transaction of the producer has its own epoch.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, string } from '../schema.ts'
