@@ -45,11 +45,11 @@ export interface ClientFlags {
 const sharedFlags: ReadonlyArray<[name: string, flags: string, meaning: string]> = [
   ['topic', '--topic <name>', 'topic'],
   ['partition', '--partition <index>', 'partition; without it any (produce) or all (consume)'],
-  ['message', '--message <text>', 'text of the message; without it and without --file, each line of stdin is one'],
+  ['message', '--message <text>', 'text of the message; without it or --file, each line of stdin is a message'],
   ['offset', '--offset <offset>', 'first offset: a number, earliest or latest (default: earliest)'],
-  ['count', '--count <n>', 'how many messages'],
-  ['partitions', '--partitions <n>', 'partitions (default: 1)'],
-  ['replicas', '--replicas <n>', 'replicas (default: 1)']
+  ['count', '--count <n>', 'number of messages'],
+  ['partitions', '--partitions <n>', 'number of partitions (default: 1)'],
+  ['replicas', '--replicas <n>', 'replication factor (default: 1)']
 ]
 
 export const collect = (value: string, before: string[] | undefined): string[] => [...before ?? [], value]
@@ -59,16 +59,16 @@ export function addConnectionFlags (command: Command): Command {
   return command
     .option(
       '--broker <host:port>',
-      'broker to ask first; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)',
+      'bootstrap broker; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)',
       collect
     )
     .option(
       '--config <file>',
-      `client configuration, JSON or YAML (default: ${defaultConfigFile} if it is there)`,
+      `client configuration, JSON or YAML (default: ${defaultConfigFile} if it exists)`,
       collect
     )
     .option('--log <file>', 'append log lines of this client to a file')
-    .option('--timeout <duration>', 'longest wait for an answer (default: 10s)')
+    .option('--timeout <duration>', 'request timeout (default: 10s)')
 }
 
 export function addClientFlags (command: Command, uses: readonly string[]): Command {

@@ -93,26 +93,26 @@ const connectionAdvice: Readonly<Record<string, string>> = {
   ECONNREFUSED: `nothing listens there; start a broker with: ${
     commandLine('broker')
   }, or name another with --broker HOST:PORT`,
-  ECONNRESET: "the connection was cut; is this a broker's port?",
-  ENDED: "the connection was cut; is this a broker's port?",
-  GARBLED: "the answer is not that of a broker; is this a broker's port?",
+  ECONNRESET: "the connection was closed; is this a broker's port?",
+  ENDED: "the connection was closed; is this a broker's port?",
+  GARBLED: "the response is not valid in Kafka's protocol; is this a broker's port?",
   ENOTFOUND: "no such host; check the broker's address",
   EAI_AGAIN: "the host name could not be looked up; check the broker's address",
-  ETIMEDOUT: "no answer; check the broker's address and the network",
-  EHOSTUNREACH: "no way there; check the broker's address and the network",
-  ENETUNREACH: "no way there; check the broker's address and the network"
+  ETIMEDOUT: "no response; check the broker's address and the network",
+  EHOSTUNREACH: "no route to the host; check the broker's address and the network",
+  ENETUNREACH: "no route to the host; check the broker's address and the network"
 }
 
 function describeConnection ({ address, code, node }: ConnectionError, { brokers, timeoutMs }: FailurePlace): string {
   // The bootstrap broker responded, but an advertised address in its metadata is unreachable.
   if (node !== undefined) {
-    const what = code === 'TIMEOUT' ? `no answer within ${timeoutMs} ms` : code
-    return `cannot reach ${address} (${what}), the address at which broker ${node} tells clients to find it; ` +
-      'if it runs, set its advertised_addr and advertised_port to what clients can reach'
+    const what = code === 'TIMEOUT' ? `no response within ${timeoutMs} ms` : code
+    return `cannot reach ${address} (${what}), the advertised address of broker ${node}; ` +
+      'if it is running, set its advertised_addr and advertised_port to an address that clients can reach'
   }
   if (code === 'TIMEOUT') {
-    const advice = silentPortAdvice(brokers) ?? 'try again, or a longer --timeout'
-    return `no answer from ${brokers.join(' or ')} within ${timeoutMs} ms; ${advice}`
+    const advice = silentPortAdvice(brokers) ?? 'try again, or use a longer --timeout'
+    return `no response from ${brokers.join(' or ')} within ${timeoutMs} ms; ${advice}`
   }
   return `cannot reach ${brokers.includes(address) ? brokers.join(' or ') : address} (${code}): ${
     connectionAdvice[code] ?? "check the broker's address and the network"
@@ -123,29 +123,29 @@ function describeRejection (error: BrokerError, { topic, brokers, timeoutMs }: F
   const command = (words: string): string => commandLine(words, brokers)
   switch (error.code) {
     case 'UNKNOWN_TOPIC_OR_PARTITION':
-      return `there is no topic ${topic}; make it with: ${
+      return `there is no topic ${topic}; create it with: ${
         command(`create-topic --topic ${topic}`)
-      }, or see what there is: ${command('list-topics')}`
+      }, or list the topics: ${command('list-topics')}`
     case 'TOPIC_ALREADY_EXISTS':
       return `topic ${topic} exists already; see ${command(`describe-topic --topic ${topic}`)}`
     case 'INVALID_TOPIC_EXCEPTION':
       return `${
         JSON.stringify(topic)
-      } is no topic name; allowed: 1 to 249 letters, digits, ".", "_" or "-", not "." or ".."`
+      } is not a valid topic name; allowed: 1 to 249 letters, digits, ".", "_" or "-", not "." or ".."`
     case 'INVALID_REPLICATION_FACTOR':
       return `--replicas: ${error.message}`
     case 'OFFSET_OUT_OF_RANGE':
-      return `${topic} has no such offset; use --offset earliest, or see what offsets there are: ${
+      return `${topic} has no such offset; use --offset earliest, or show the offsets: ${
         command(`describe-topic --topic ${topic}`)
       }`
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':
-      return 'a message is larger than the broker takes; see message_max_bytes in its configuration'
+      return 'a message is larger than the broker accepts; see message_max_bytes in its configuration'
     case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'COORDINATOR_NOT_AVAILABLE':
     case 'NOT_COORDINATOR':
-      return `no broker coordinated the group within ${timeoutMs} ms (${error.code}); try again, or a longer --timeout`
+      return `no coordinator was available within ${timeoutMs} ms (${error.code}); try again, or use a longer --timeout`
     default:
-      return `the broker refused: ${error.message} (${error.code})`
+      return `the broker rejected the request: ${error.message} (${error.code})`
   }
 }

@@ -31,7 +31,7 @@ export function buildProgram (): Command {
     .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
     .version(version)
     .exitOverride()
-    .showHelpAfterError('(--help shows what there is)')
+    .showHelpAfterError('(use --help for usage)')
     .addHelpText(
       'after',
       examples(
@@ -51,7 +51,7 @@ export function buildProgram (): Command {
     .addHelpText(
       'after',
       examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +
-        '\nEach setting is also a key of the file and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.'
+        '\nEach flag is also a file key and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.'
     )
     .action((flags: Record<string, unknown>) => runBroker(flags))
 

@@ -32,7 +32,7 @@ export function frameBytes (bytes: Uint8Array, start: number, end: number, frame
   if (end - start < lengthBytes) return 0
   const length = bytes[start]! << 24 | bytes[start + 1]! << 16 | bytes[start + 2]! << 8 | bytes[start + 3]!
   if (length < requestHeaderBytesMin) throw new ProtocolError(`a frame of ${length} bytes`)
-  if (length > frameBytesMax) throw new ProtocolError(`a frame of ${length} bytes, at most ${frameBytesMax} are taken`)
+  if (length > frameBytesMax) throw new ProtocolError(`a frame of ${length} bytes, the limit is ${frameBytesMax}`)
   return lengthBytes + length
 }
 
@@ -83,7 +83,7 @@ export function writeResponse<A extends AnyApi> (
   response: ResponseOf<A>
 ): void {
   const codec = api.codec(version)
-  assert(codec !== undefined, 'answers are written in versions that we advertise')
+  assert(codec !== undefined, 'responses are written in versions that we advertise')
   writer.beginFrame()
   writer.int32(correlationId)
   if (codec.flexible && !api.plainResponseHeader) writer.uvarint(0)

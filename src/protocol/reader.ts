@@ -249,7 +249,7 @@ export class Reader {
 
   /** @throws ProtocolError  the value just read does not end at `end` */
   expectTaggedEnd (end: number): void {
-    if (this.position !== end) throw new ProtocolError('a tagged field has another length than it says')
+    if (this.position !== end) throw new ProtocolError('a tagged field does not match its declared length')
   }
 
   skipTo (end: number): void {

@@ -198,7 +198,7 @@ function lz4BlockBytes (frame: Uint8Array, start: number, end: number, bytesMax:
 }
 
 function expectAtMost (bytesMax: number, bytes: number): void {
-  if (bytes > bytesMax) throw new UnpackedSizeError(`more than ${bytesMax} bytes come out`)
+  if (bytes > bytesMax) throw new UnpackedSizeError(`the data decompresses to more than ${bytesMax} bytes`)
 }
 
 function viewOf (bytes: Uint8Array): DataView {

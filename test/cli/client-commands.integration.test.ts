@@ -201,7 +201,7 @@ t.test('a produce that is broken off says what is stored and where to go on', as
     t.match({ code, stdout: stdout.toString() }, { code: 7, stdout: /^$/ })
     t.match(
       stderr,
-      /^ringmq: line 2001 is too long: it has 2000000 bytes, and topic long\d takes batches of at most 1500 bytes .*; 2000 messages are stored \(lines 1 to 2000\)\n$/
+      /^ringmq: line 2001 is too long: it has 2000000 bytes, and topic long\d accepts batches of at most 1500 bytes .*; 2000 messages are stored \(lines 1 to 2000\)\n$/
     )
     t.equal((await ringmq(['consume', '--topic', name, ...at])).stdout.toString(), 'short\n'.repeat(2000))
   }
@@ -257,7 +257,7 @@ t.test('failures', async t => {
   })
   t.match(await ringmq(['produce', '--topic', 'a b', '--message', 'x', ...at]), {
     code: 7,
-    stderr: /^ringmq: "a b" is no topic name.*\n$/
+    stderr: /^ringmq: "a b" is not a valid topic name.*\n$/
   })
   t.match(await ringmq(['produce', '--topic', 'x', '--file', 'no-such-file', ...at]), {
     code: 1,

@@ -11,7 +11,7 @@ t.test('each failure is one line with what, where and what to try', async t => {
   const at = { host: 'a', port: 1 }
   const cases: ReadonlyArray<[error: unknown, text: RegExp, code: number]> = [
     [new ConnectionError(at, 'ECONNREFUSED'), /^cannot reach a:1 or b:2 \(ECONNREFUSED\): .*ringmq -- broker/, 5],
-    [new ConnectionError(at, 'TIMEOUT'), /^no answer from a:1 or b:2 within 5000 ms; .*--timeout/, 6],
+    [new ConnectionError(at, 'TIMEOUT'), /^no response from a:1 or b:2 within 5000 ms; .*--timeout/, 6],
     [new ConnectionError(at, 'GARBLED'), /^cannot reach a:1 or b:2 \(GARBLED\): .*is this a broker's port\?/, 5],
     [
       new ConnectionError({ host: '::1', port: 9 }, 'ECONNREFUSED', { node: 3 }),
@@ -21,14 +21,14 @@ t.test('each failure is one line with what, where and what to try', async t => {
     [new BrokerError(3), /^there is no topic demo; .*create-topic --topic demo/, 4],
     [new BrokerError(36), /^topic demo exists already/, 7],
     [new BrokerError(1), /--offset earliest/, 4],
-    [new BrokerError(16), /^no broker coordinated the group within 5000 ms \(NOT_COORDINATOR\); .*--timeout/, 6],
-    [new BrokerError(-1, 'odd'), /^the broker refused: odd \(UNKNOWN_SERVER_ERROR\)/, 7],
+    [new BrokerError(16), /^no coordinator was available within 5000 ms \(NOT_COORDINATOR\); .*--timeout/, 6],
+    [new BrokerError(-1, 'odd'), /^the broker rejected the request: odd \(UNKNOWN_SERVER_ERROR\)/, 7],
     [new BrokerError(4711), /4711/, 7],
     [new CliError('as it is', exitCode.usage), /^as it is$/, 2],
     [new ConfigError(['one']), /^one$/, 2],
     [new ConfigError(['\x1b[31m']), /^\\u\{1b\}\[31m$/, 2],
     [new CliError('there is no group a\nb'), /^there is no group a\\u\{a\}b$/, 1],
-    [new BrokerError(-1, 'a\nb'), /^the broker refused: a\\u\{a\}b /, 7],
+    [new BrokerError(-1, 'a\nb'), /^the broker rejected the request: a\\u\{a\}b /, 7],
     [new BrokerError(2), /CORRUPT_MESSAGE/, 8],
     [invalidArgument('timeout', 0, 'more'), /^timeout: 0 is not allowed/, 2],
     [new CliError('it is not there', exitCode.notFound), /^it is not there$/, 4],
@@ -48,5 +48,5 @@ t.test("who asks at the port for beanstalkd's clients is told so", async t => {
     ...place,
     brokers: ['a:11300']
   })
-  t.match(text, /^no answer from a:11300 within 5000 ms; clients of beanstalkd use this port; .*9092/)
+  t.match(text, /^no response from a:11300 within 5000 ms; clients of beanstalkd use this port; .*9092/)
 })

@@ -33,8 +33,8 @@ const startOffset = {
 }
 
 export const clientSettings = {
-  brokerAddrs: setting('broker_addrs', '127.0.0.1:9092', brokers, 'Brokers to ask first; without a port: 9092'),
-  timeoutMs: setting('timeout', '10s', duration(1), 'Longest wait for an answer'),
+  brokerAddrs: setting('broker_addrs', '127.0.0.1:9092', brokers, 'Bootstrap brokers; the default port is 9092'),
+  timeoutMs: setting('timeout', '10s', duration(1), 'Request timeout'),
   logFile: setting('log_file', '', path('a file, or empty'), "File for the client's log lines"),
   commandType: setting(
     'command.type',
@@ -55,7 +55,7 @@ export const clientSettings = {
     'command.count',
     -1,
     integer(-1, Number.MAX_SAFE_INTEGER),
-    'How many messages; -1: one when producing, all when consuming'
+    'Number of messages; -1: one when producing, all when consuming'
   ),
   partitions: setting('command.partitions', 1, integer(1, 100_000), 'Partitions of a new topic'),
   replicas: setting('command.replicas', 1, integer(1, 1000), 'Replicas of a new topic')

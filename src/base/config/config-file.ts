@@ -66,7 +66,7 @@ export function readConfigFile (
     if (name === undefined) {
       problems.push(`${key}: unknown key in ${place}${suggestion(key, nameByKey.keys())}`)
     } else if (value === null) {
-      warnings.push(`${key} (from ${place}) has no value, so its default counts`)
+      warnings.push(`${key} (from ${place}) has no value, so its default is used`)
     } else {
       const fileValue = settings[name]!.isText === true && typeof value !== 'object' ? written : value
       const before = given.get(name)
@@ -134,7 +134,7 @@ const isJson = (text: string): boolean => /^(?:\s|#.*\n)*\{/.test(text)
 
 /** Common causes of syntax errors that are invisible in an editor. */
 const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words: string]> = [
-  [/[\u00a0\u2007\u202f]/, 'the file holds non-breaking spaces, which look like spaces and are none'],
+  [/[\u00a0\u2007\u202f]/, 'the file holds non-breaking spaces, which look like spaces but are not'],
   [{ test: text => !isJson(text) && /^ *\t[ \t]*[^\s#]/m.test(text) }, 'a line is indented with a tab: use spaces']
 ]
 
@@ -142,9 +142,9 @@ const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words
 function reasonOf ({ code, message }: YAMLError): string {
   switch (code) {
     case 'BAD_DQ_ESCAPE':
-      return `${message}: in double quotes \\ has a meaning; write a Windows path in single quotes, or with /`
+      return `${message}: in double quotes \\ starts an escape; write a Windows path in single quotes, or with /`
     case 'DUPLICATE_KEY':
-      return 'the key is there twice'
+      return 'the key appears twice'
     case 'MULTIPLE_DOCS':
       return 'a second document begins; keep one'
     default:

@@ -58,21 +58,21 @@ export const settings = {
     'thread_addresses',
     false,
     boolean,
-    'Give each thread an address of its own, so that clients connect to the thread that runs a partition'
+    'Give each thread its own address, so that clients connect to the thread that runs a partition'
   ),
   threadPort: setting(
     'thread_port',
     0,
     integer(0, 65535),
-    'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports behind `bind_port`'
+    'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports after `bind_port`'
   ),
   jobsPort: setting(
     'jobs_port',
     11300,
     integer(0, 65535),
-    'Port for clients of beanstalkd; 0: none. If it is taken and you did not set it, the broker goes on without it'
+    'Port for beanstalkd clients; 0: none. If the default port is in use, the broker starts without it'
   ),
-  jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Largest job'),
+  jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Maximum size of a job'),
   dataDir: setting(
     'data_dir',
     './data',
@@ -85,28 +85,29 @@ export const settings = {
     'max_connections',
     20000,
     integer(1, 1_000_000),
-    'Maximum number of open connections; further ones are served only HTTP'
+    'Maximum number of open connections; connections beyond it can make only HTTP requests'
   ),
   maxRequestBytes: setting(
     'max_request_bytes',
     '100MiB',
     size(1024, requestBytesMax),
-    'Largest request; the broker closes a connection that sends a larger one'
+    'Maximum size of a request; the broker closes a connection that sends a larger one'
   ),
-  messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Largest record batch'),
-  autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first asks for it'),
+  messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Maximum size of a record batch'),
+  autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first requests it'),
   numPartitions: setting(
     'num_partitions',
     1,
     integer(1, 10_000),
-    'Partitions of a new topic whose creator gives no number'
+    'Default number of partitions of a new topic'
   ),
 
   logFlush: setting(
     'log.flush',
     'always',
     oneOf('always', 'interval', 'os'),
-    'When an acknowledged write is on disk: `always` before the answer, `interval` within `log.flush_interval_ms`, `os` when the operating system writes it'
+    'When a write is synced to disk: `always` before it is acknowledged, ' +
+      '`interval` within `log.flush_interval_ms`, `os` when the operating system writes it'
   ),
   logFlushIntervalMs: setting(
     'log.flush_interval_ms',
@@ -118,7 +119,7 @@ export const settings = {
     'log.internal_flush',
     'always',
     oneOf('always', 'interval', 'os'),
-    'As `log.flush`, for the topics in which the cluster keeps consumer groups, their offsets and transactions'
+    'Like `log.flush`, for the internal topics that store consumer groups, their offsets and transactions'
   ),
   logSegmentBytes: setting(
     'log.segment_bytes',
@@ -136,7 +137,7 @@ export const settings = {
     'log.check_records',
     true,
     boolean,
-    'Refuse batches with malformed records; only some of the compressed batches are checked'
+    'Reject batches with malformed records; only a sample of the compressed batches is checked'
   ),
   logRetentionMs: setting(
     'log.retention_ms',
@@ -155,7 +156,7 @@ export const settings = {
     'performance.write_cache_size',
     '16MiB',
     size(2 ** 20, 2 ** 40),
-    'Total memory for writes on their way to disk and for the newest records'
+    'Total memory for write buffers and for the cache of the newest records'
   ),
   performanceReadCacheBytes: setting(
     'performance.read_cache_size',
@@ -167,27 +168,28 @@ export const settings = {
     'performance.connection_idle_timeout',
     '10m',
     duration(1000),
-    'Time after which an idle connection is closed. Keep it above the 9 minutes after which clients close idle connections themselves'
+    'Time after which an idle connection is closed. ' +
+      'Keep it above the 9 minutes after which clients close idle connections themselves'
   ),
   performanceMaxBatchSize: setting(
     'performance.max_batch_size',
     500,
     integer(1, 1_000_000),
-    'Entries per message to a follower',
+    'Maximum entries per replication message',
     never('`performance.max_batch_bytes` alone limits these messages')
   ),
   performanceMaxBatchBytes: setting(
     'performance.max_batch_bytes',
     '1MiB',
     size(1024, maxInt32),
-    'Bytes per message to a follower'
+    'Maximum bytes per replication message'
   ),
   performanceBatchTimeoutMs: setting(
     'performance.batch_timeout',
     '10ms',
     duration(0),
-    'Longest wait for more entries before a message to a follower',
-    never('the leader sends at once, and what arrives meanwhile goes together in the next message')
+    'Longest wait for more entries before a replication message is sent',
+    never('the leader sends at once, and batches the entries that arrive meanwhile into the next message')
   ),
   performanceConnectionPoolSize: setting(
     'performance.connection_pool_size',
@@ -228,19 +230,19 @@ export const settings = {
     'metrics.topics',
     1000,
     integer(0, 10_000),
-    'Number of topics with metrics of their own; the totals include all topics'
+    'Maximum number of topics with per-topic metrics; the totals include all topics'
   ),
   metricsTubes: setting(
     'metrics.tubes',
     1000,
     integer(0, 10_000),
-    'Number of tubes of the job queue with metrics of their own. 0: no such metrics'
+    'Maximum number of tubes with per-tube metrics; 0: none'
   ),
   metricsGroupPartitions: setting(
     'metrics.group_partitions',
     10_000,
     integer(0, 50_000),
-    'Number of committed offsets for which the broker shows the lag of consumer groups; groups beyond it are left out. 0: no such metrics'
+    'Maximum number of committed offsets with consumer lag metrics; further groups are left out. 0: none'
   ),
 
   raftAddr: setting(
@@ -267,7 +269,7 @@ export const settings = {
     nodeName,
     'Name of the cluster in etcd; clusters that share an etcd need different names'
   ),
-  enableFollowerRead: setting('enable_follower_read', false, boolean, 'Let followers answer fetch requests'),
+  enableFollowerRead: setting('enable_follower_read', false, boolean, 'Let followers serve fetch requests'),
   raftRttMs: setting('raft.rtt_millisecond', 50, duration(1), 'Length of a tick of the Raft clock'),
   raftHeartbeatRtt: setting('raft.heartbeat_rtt', 2, integer(1, 1000), 'Ticks between heartbeats'),
   raftElectionRtt: setting(
@@ -280,7 +282,7 @@ export const settings = {
     'default_replication_factor',
     1,
     integer(1, 7),
-    'Replicas of a new topic whose creator gives no number'
+    'Default replication factor of a new topic'
   ),
   controllerVoters: setting(
     'controller_voters',
@@ -292,19 +294,19 @@ export const settings = {
     'broker_session_timeout',
     '6s',
     duration(500),
-    'Time without a sign of life after which a broker counts as down: it leads no partitions and gets no new ones'
+    'Time without a heartbeat after which a broker is considered down: it leads no partitions and gets no new ones'
   ),
   replicaLagMsMax: setting(
     'replica_lag_max',
     '30s',
     duration(100),
-    'Time without having caught up with its leader after which a follower is no longer in sync'
+    'Time after which a follower that has not caught up with its leader leaves the in-sync replicas'
   ),
   replicationThrottleBytes: setting(
     'replication_throttle',
     -1,
     orUnlimited(size(2 ** 16, 2 ** 50)),
-    'Bytes per second that this broker reads from disk for followers that are not in sync, for all of them together'
+    'Total bytes per second that this broker may read from disk for out-of-sync followers'
   ),
   raftCheckQuorum: setting('raft.check_quorum', true, boolean, 'A leader that cannot reach a majority steps down'),
   raftSnapshotEntries: setting(
@@ -317,7 +319,7 @@ export const settings = {
     'raft.compaction_overhead',
     5000,
     integer(0, maxInt32),
-    'Metadata changes that the log keeps from before the older of two snapshots, for brokers that lag'
+    'Metadata changes that the log retains before the older of its two snapshots, for lagging brokers'
   ),
   raftMaxInMemLogBytes: setting(
     'raft.max_in_mem_log_size',
@@ -343,7 +345,7 @@ export const settings = {
     'discovery.type',
     'memory',
     oneOf('memory', 'etcd'),
-    'How brokers find each other: `memory` by a list of their addresses, `etcd` by etcd'
+    'How brokers find each other: `memory` through a static list of addresses, `etcd` through etcd'
   ),
   discoveryEndpoints: setting(
     'discovery.endpoints',
@@ -355,46 +357,48 @@ export const settings = {
     'discovery.timeout',
     '5s',
     duration(1),
-    'Longest wait for an answer from etcd, or from another broker while joining a cluster'
+    'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
 
   compressionEnabled: setting(
     'compression_enabled',
     false,
     boolean,
-    'Give new topics the setting `compression.type`, unless their creator chooses it: the broker then compresses what producers send uncompressed'
+    'Set `compression.type` on new topics that do not specify it, so that the broker compresses uncompressed batches'
   ),
   compressionType: setting(
     'compression_type',
     'snappy',
     oneOf('gzip', 'zlib', 'snappy', 'lz4', 'zstd'),
-    'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. In files also `performance.compression_type`',
+    'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. ' +
+      'Files may also use `performance.compression_type`',
     { alias: 'performance.compression_type' }
   ),
   compressionThresholdBytes: setting(
     'compression_threshold',
     1024,
     size(0, maxInt32),
-    'Size of the smallest batch that the broker compresses. In files also `performance.compression_threshold`',
+    'Size of the smallest batch that the broker compresses. Files may also use `performance.compression_threshold`',
     { alias: 'performance.compression_threshold' }
   ),
   deduplicationEnabled: setting(
     'deduplication_enabled',
     false,
     boolean,
-    'Give new topics the setting `ringmq.dedup=content`, unless their creator chooses it: messages with the same key and value are then stored once'
+    'Set `ringmq.dedup=content` on new topics that do not specify it, ' +
+      'so that messages with the same key and value are stored once'
   ),
   deduplicationTtlMs: setting(
     'deduplication_ttl',
     24,
     duration(1, 'h'),
-    'How long messages are remembered in topics with `ringmq.dedup` and without `ringmq.dedup.ttl.ms`'
+    'How long messages are remembered for deduplication, unless the topic sets `ringmq.dedup.ttl.ms`'
   ),
   deduplicationMaxSize: setting(
     'deduplication_max_size',
     100000,
     integer(1, maxInt32),
-    'Number of messages that a partition remembers in topics with `ringmq.dedup` and without `ringmq.dedup.max`; at most 500,000'
+    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`; at most 500,000'
   )
 } as const satisfies Record<string, Setting>
 
@@ -453,7 +457,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
     warnings.push(
       `${
         bindAddr.typed ?? settings.bindAddr.key
-      }: empty, so the broker listens on all networks; to say that, write 0.0.0.0`
+      }: empty, so the broker listens on all networks; if that is intended, write 0.0.0.0`
     )
   }
   return { config, given: places, warnings }
@@ -527,7 +531,7 @@ function checkDiscovery (
   if (raftAddr === '') problems.push(`raft_addr: "" is not allowed; allowed: HOST:PORT, ${cause}`)
   if (dataDir === 'memory') {
     problems.push(
-      `data_dir: "memory" is not allowed; allowed: a folder, ${cause}: a broker that forgets what it voted for must not vote`
+      `data_dir: "memory" is not allowed; allowed: a folder, ${cause}: a voter must store its votes on disk`
     )
   }
 }

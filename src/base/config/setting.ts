@@ -5,6 +5,7 @@ import { expandHome, homeWarning } from './home-path.ts'
 import {
   type DurationUnit,
   durationWarning,
+  exactSize,
   parseDuration,
   parseSize,
   retentionWarning,
@@ -99,15 +100,15 @@ export const integer = (min: number, max: number): Kind<number> => ({
 export const duration = (minMs: number, bare: DurationUnit = 'ms'): Kind<number> => ({
   unit: 'ms',
   schema: prepared(value => parseDuration(value, bare), wholeNumber(minMs, Number.MAX_SAFE_INTEGER)),
-  allowed: `a duration such as 10ms, 5s, 5m, 24h or 7d (a number alone counts in ${bare})${
+  allowed: `a duration such as 10ms, 5s, 5m, 24h or 7d (a number without a unit means ${bare})${
     minMs > 0 ? `, at least ${minMs} ms` : ''
   }`
 })
 export const size = (minBytes: number, maxBytes: number, bare: SizeUnit = 'B'): Kind<number> => ({
   unit: 'B',
   schema: prepared(value => parseSize(value, bare), wholeNumber(minBytes, maxBytes)),
-  allowed:
-    `a size such as 64KiB, 1MiB or 1GiB (a number alone counts in ${bare}), from ${minBytes} to ${maxBytes} bytes`
+  allowed: `a size from ${exactSize(minBytes)} to ${exactSize(maxBytes)}, such as 1MiB ` +
+    `(a number without a unit means ${bare})`
 })
 /** -1 stands for "no limit", as it does in Kafka's topic settings. */
 export const orUnlimited = (kind: Kind<number>): Kind<number> => ({
@@ -187,7 +188,7 @@ export const endpoints: Kind<readonly string[]> = {
       v.maxLength(1000)
     ) as unknown as v.GenericSchema<unknown, readonly string[]>
   ),
-  allowed: 'a list of HOST:PORT (IPv6 addresses in brackets, no TLS), or one text with commas'
+  allowed: 'a list of HOST:PORT (IPv6 addresses in brackets, no TLS), or one comma-separated string'
 }
 /** A list of addresses whose ports are optional. */
 export const brokers: Kind<readonly string[]> = {
@@ -205,7 +206,7 @@ export const brokers: Kind<readonly string[]> = {
       v.maxLength(1000)
     )
   ),
-  allowed: 'a list of HOST or HOST:PORT (IPv6 addresses in brackets), or one text with commas'
+  allowed: 'a list of HOST or HOST:PORT (IPv6 addresses in brackets), or one comma-separated string'
 }
 
 export const maxInt32 = 2 ** 31 - 1
@@ -247,7 +248,7 @@ export class ConfigError extends Error {
  */
 const hintOn = (value: unknown): string =>
   typeof value === 'string' && /\p{Cc}/u.test(value)
-    ? '; \\t, \\n and the like have a meaning in double quotes: write a Windows path in single quotes, or with /'
+    ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
     : ''
 
 const secondMs = 1000

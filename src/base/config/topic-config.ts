@@ -32,8 +32,8 @@ const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
 const compacted = 'Applies to compacted topics, which RingMQ does not support yet.'
 const tiered = 'Applies to tiered storage, which RingMQ does not support yet.'
-const throttled =
-  "Selects replicas for Kafka's replication throttle, which RingMQ does not have; `replication_throttle` limits all replicas that are behind."
+const throttled = "Selects replicas for Kafka's replication throttle, which RingMQ does not have; " +
+  '`replication_throttle` limits all replicas that are behind.'
 
 export const topicSettings: readonly TopicSetting[] = [
   {
@@ -66,7 +66,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 64 * 1024,
     fallback: { setting: 'logSegmentBytes' },
     brokerWide: 'log.segment.bytes',
-    doc: 'Bytes after which a partition goes on in a new segment.'
+    doc: 'Size in bytes at which a segment is closed and a new one started.'
   },
   {
     name: 'segment.ms',
@@ -74,8 +74,8 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: '604800000',
     brokerWide: 'log.roll.ms',
-    doc:
-      'Age in milliseconds at which a segment is closed, so that retention can reach it. The broker looks about once a minute.'
+    doc: 'Age in milliseconds at which a segment is closed, so that retention can delete it. ' +
+      'It is checked about once a minute.'
   },
   {
     name: 'max.message.bytes',
@@ -91,7 +91,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: '1',
     brokerWide: 'min.insync.replicas',
-    doc: 'Replicas that must hold a batch before acks=all is answered. A topic cannot ask for more than it has.'
+    doc: 'Replicas that must have a batch before acks=all succeeds. It cannot exceed the replication factor.'
   },
   {
     name: 'ringmq.flush',
@@ -99,8 +99,8 @@ export const topicSettings: readonly TopicSetting[] = [
     values: ['always', 'interval', 'os'],
     fallback: { setting: 'logFlush' },
     brokerWide: 'log.flush',
-    doc:
-      'When an acknowledged batch is on disk: before the answer, within `log.flush_interval_ms`, or when the system writes it. Overrides `flush.messages` and `flush.ms`.'
+    doc: 'When a batch is synced to disk: before it is acknowledged, within `log.flush_interval_ms`, ' +
+      'or when the system writes it. Overrides `flush.messages` and `flush.ms`.'
   },
   {
     name: 'ringmq.delay',
@@ -122,7 +122,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: 10_000_000,
     fallback: '1000000',
-    doc: 'How many delayed and half messages one partition holds; further ones are refused.'
+    doc: 'Maximum number of delayed and half messages in one partition; further ones are rejected.'
   },
   {
     name: 'ringmq.half.timeout.ms',
@@ -130,8 +130,8 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     max: dayMs,
     fallback: '30000',
-    doc:
-      'How long in milliseconds a producer has for the decision about a half message before its group is asked, unless the message says so itself.'
+    doc: 'Milliseconds that a producer has to decide a half message before the first check with its group. ' +
+      'A message can override this.'
   },
   {
     name: 'ringmq.half.check.interval.ms',
@@ -139,7 +139,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 100,
     max: dayMs,
     fallback: '60000',
-    doc: 'After how many milliseconds a group is asked again about a half message that it has not decided.'
+    doc: 'Milliseconds between checks of an undecided half message with its producer group.'
   },
   {
     name: 'ringmq.half.check.max',
@@ -147,22 +147,21 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: 1000,
     fallback: '15',
-    doc:
-      'How often a group is asked about a half message. After that the message is in doubt, and an operator decides it.'
+    doc: 'Maximum number of checks of a half message. After that it is in doubt, and an operator must decide it.'
   },
   {
     name: 'ringmq.retry.of',
     type: 'string',
     fallback: '',
-    doc:
-      'TOPIC/GROUP, in topics that hold the failed messages of a group: which ones these are. The SDK sets it, and refuses a topic of another group.'
+    doc: 'The TOPIC/GROUP whose failed messages this topic holds. ' +
+      'The SDK sets it, and rejects a topic that belongs to another group.'
   },
   {
     name: 'ringmq.dedup',
     type: 'string',
     values: ['off', 'id', 'content'],
     fallback: 'off',
-    doc: 'Whether a message that comes again is left out: never, by its header `ringmq-id`, or by its key and value.'
+    doc: 'How duplicate messages are detected and dropped: not at all, by the header `ringmq-id`, or by key and value.'
   },
   {
     name: 'ringmq.dedup.ttl.ms',
@@ -170,7 +169,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: 365 * dayMs,
     fallback: { setting: 'deduplicationTtlMs' },
-    doc: 'For how long in milliseconds after a message its repetitions are left out, with `ringmq.dedup`.'
+    doc: 'Milliseconds after a message during which `ringmq.dedup` drops its duplicates.'
   },
   {
     name: 'ringmq.dedup.max',
@@ -178,8 +177,8 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: dedupMessagesMax,
     fallback: { setting: 'deduplicationMaxSize' },
-    doc:
-      'How many messages a partition remembers for `ringmq.dedup`, with 40 to 80 bytes of memory for each. With one more, the oldest is forgotten.'
+    doc: 'Maximum number of messages that a partition remembers for `ringmq.dedup`, ' +
+      'at 40 to 80 bytes of memory each. The oldest is evicted first.'
   },
   {
     name: 'flush.messages',
@@ -196,7 +195,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: never,
     brokerWide: 'log.flush.interval.ms',
-    doc: 'Longest time in milliseconds until a batch is on disk. A topic is never synced less than `log.flush` says.'
+    doc: 'Longest time in milliseconds until a batch is on disk. It cannot make syncs rarer than `log.flush`.'
   },
   {
     name: 'index.interval.bytes',
@@ -212,9 +211,10 @@ export const topicSettings: readonly TopicSetting[] = [
     values: ['producer', 'gzip', 'snappy', 'lz4', 'zstd'],
     fallback: 'producer',
     brokerWide: 'compression.type',
-    doc:
-      'Codec in which batches are stored; `producer`: in that of their producer. Batches below `compression_threshold` or above 2 MiB stay as they are, and so do delayed messages, and under high load some others. New topics have what `compression_enabled` and `compression_type` say.',
-    reason: 'what a producer compressed is never stored uncompressed'
+    doc: 'Codec of stored batches; `producer` keeps the codec of the producer. ' +
+      'Batches below `compression_threshold` or above 2 MiB, delayed messages and, under high load, some other ' +
+      'batches are stored unchanged. `compression_enabled` and `compression_type` set it for new topics.',
+    reason: 'compressed batches are never stored uncompressed'
   },
   {
     name: 'message.timestamp.type',
@@ -300,7 +300,7 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: '60000',
     brokerWide: 'log.segment.delete.delay.ms',
     idle: true,
-    doc: 'The files of deleted segments are removed as soon as nobody reads them.'
+    doc: 'The files of deleted segments are removed as soon as their last read has ended.'
   },
   {
     name: 'compression.gzip.level',
@@ -310,7 +310,7 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: '-1',
     brokerWide: 'compression.gzip.level',
     idle: true,
-    doc: "RingMQ compresses with the codec's usual level."
+    doc: "RingMQ compresses with the codec's default level."
   },
   {
     name: 'compression.lz4.level',
@@ -320,7 +320,7 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: '9',
     brokerWide: 'compression.lz4.level',
     idle: true,
-    doc: "RingMQ compresses with the codec's usual level."
+    doc: "RingMQ compresses with the codec's default level."
   },
   {
     name: 'compression.zstd.level',
@@ -330,7 +330,7 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: '3',
     brokerWide: 'compression.zstd.level',
     idle: true,
-    doc: "RingMQ compresses with the codec's usual level."
+    doc: "RingMQ compresses with the codec's default level."
   },
   {
     name: 'delete.retention.ms',
@@ -420,7 +420,7 @@ export const topicSetting = (name: string): TopicSetting | undefined => byName.g
 /** Returns the value in its stored form, or the reason why it is rejected. */
 export function readTopicSetting (name: string, text: string): ReadValue {
   const setting = byName.get(name)
-  if (removed.has(name)) return { problem: `${name} does not exist since Kafka 4: leave it out` }
+  if (removed.has(name)) return { problem: `${name} was removed in Kafka 4: leave it out` }
   if (setting === undefined) return { problem: `unknown topic setting ${shortened(name)}` }
   const read = readValue(text, setting)
   if (read.problem === undefined) {
@@ -447,7 +447,7 @@ export function withoutUnit (name: string, text: string, warn: (warning: string)
   if (warning !== undefined) warn(`${name}: ${warning}`)
   if (!hasUnit) return text
   const ms = parseDuration(text)
-  if (ms === undefined) warn(`${name}: ${JSON.stringify(text)} is no duration; the units are ms, s, m, h, d and w`)
+  if (ms === undefined) warn(`${name}: ${JSON.stringify(text)} is not a duration; the units are ms, s, m, h, d and w`)
   return String(ms ?? text)
 }
 

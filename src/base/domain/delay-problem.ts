@@ -32,25 +32,28 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ],
   [
     ErrorCode.INVALID_RECORD,
-    'the value of ringmq-deliver-at, ringmq-delay-ms or ringmq-delay-level is not a whole number in decimal digits'
+    'the value of ringmq-deliver-at, ringmq-delay-ms or ringmq-delay-level is not a whole number in decimal ' +
+    'digits, or is far above the limit ringmq.delay.max'
   ],
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-level is not from 1 to 18'],
-  [ErrorCode.INVALID_RECORD, 'a message is delayed for longer than its topic allows (ringmq.delay.max)'],
+  [ErrorCode.INVALID_RECORD, 'the delay exceeds the topic setting ringmq.delay.max, which is 40 days by default'],
   [ErrorCode.INVALID_RECORD, 'ringmq-delay-id is not a text of 1 to 255 bytes'],
   [ErrorCode.DUPLICATE_RESOURCE, 'another pending message of this partition has the same ringmq-delay-id'],
   [ErrorCode.POLICY_VIOLATION, 'too many messages are pending in this partition (ringmq.pending.max)'],
   [
     ErrorCode.UNSUPPORTED_VERSION,
-    "the cluster's feature level does not allow delayed messages yet; a new cluster reaches it when all its brokers are up, others with: ringmq cluster upgrade"
+    "the cluster's feature level does not allow delayed messages yet; " +
+    'wait until all brokers of a new cluster are up, or run: ringmq cluster upgrade'
   ],
-  [ErrorCode.MESSAGE_TOO_LARGE, 'a delayed message, or what its batch unpacks to, is too large'],
+  [ErrorCode.MESSAGE_TOO_LARGE, 'a delayed message or its decompressed batch is too large'],
   [
     ErrorCode.INVALID_RECORD,
-    'a half message needs a header ringmq-transaction with GROUP/TRANSACTION, at most 255 bytes (letters, digits, dot, underscore and hyphen in the group), and its ringmq-check-after-ms is at most a day'
+    'a half message needs a header ringmq-transaction with GROUP/TRANSACTION, at most 255 bytes (letters, ' +
+    'digits, dot, underscore and hyphen in the group), and its ringmq-check-after-ms is at most a day'
   ],
   [
     ErrorCode.DUPLICATE_RESOURCE,
-    'this transaction of the group has prepared a message in this partition already, which is not decided'
+    'this transaction of the group already has an undecided half message in this partition'
   ],
   [
     ErrorCode.INVALID_RECORD,
@@ -58,7 +61,8 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ],
   [
     ErrorCode.INVALID_RECORD,
-    'a message has an unknown header that begins with ringmq-delay or ringmq-deliver; known are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id'
+    'a message has an unknown header that begins with ringmq-delay or ringmq-deliver; ' +
+    'the known ones are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id'
   ],
   [ErrorCode.INVALID_RECORD, 'a half message cannot be delayed: consumers get it when it is committed']
 ]

@@ -8,5 +8,6 @@ export const pendingLevel = 3
 /** Returns why a cluster at this feature level rejects pending messages, or undefined if it accepts them. */
 export function pendingProblem (featureLevel: number): string | undefined {
   if (featureLevel >= pendingLevel) return undefined
-  return `delayed and half messages need feature level ${pendingLevel}, and the cluster is at level ${featureLevel}; after all brokers are upgraded, run: ringmq cluster upgrade`
+  return `delayed and half messages need feature level ${pendingLevel}, and the cluster is at level ` +
+    `${featureLevel}; after all brokers are upgraded, run: ringmq cluster upgrade`
 }

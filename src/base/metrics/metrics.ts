@@ -140,34 +140,38 @@ export type JobCommand = (typeof jobCommands)[number]
 const latencySeconds = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2]
 
 export const metrics = {
-  requests: counters('requests_total', 'Requests answered, by API', 'api', apiKeys),
-  errors: counters('errors_total', 'Errors answered or met, by class', 'class', errorClasses),
+  requests: counters('requests_total', 'Requests completed, by API', 'api', apiKeys),
+  errors: counters('errors_total', 'Errors in responses, by class', 'class', errorClasses),
   bytesIn: counter('received_bytes_total', 'Bytes read from connections', { perThread: true }),
   bytesOut: counter('sent_bytes_total', 'Bytes written to connections', { perThread: true }),
   connections: gauge('connections', 'Open connections', { perThread: true }),
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
-  malformedFrames: counter('malformed_frames_total', 'Connections closed for bytes that are no request'),
+  malformedFrames: counter('malformed_frames_total', 'Connections closed because of a malformed request'),
   orderedRoutingFailures: counter(
     'ordered_routing_failures_total',
-    'Requests for the partition of a message group that got none'
+    'Failed requests for the partition of a message group'
   ),
-  readsPaused: counter('reads_paused_total', 'Times a connection was not read for want of credit'),
+  readsPaused: counter('reads_paused_total', 'Times that backpressure paused reading from a connection'),
 
-  produceSeconds: histogram('produce_seconds', 'From a produce request read to its answer written', latencySeconds),
+  produceSeconds: histogram(
+    'produce_seconds',
+    'Time from reading a produce request to writing its response',
+    latencySeconds
+  ),
   fetchSeconds: histogram(
     'fetch_seconds',
-    'From a fetch request read to its answer written, waiting for data included',
+    'Time from reading a fetch request to writing its response, including the wait for data',
     latencySeconds
   ),
 
   appendedBatches: counter('appended_batches_total', 'Record batches appended', { perThread: true }),
   appendedRecords: counter('appended_records_total', 'Records appended', { perThread: true }),
   appendedBytes: counter('appended_bytes_total', 'Bytes of record batches appended', { perThread: true }),
-  duplicateBatches: counter('duplicate_batches_total', 'Batches of an idempotent producer that were there already'),
+  duplicateBatches: counter('duplicate_batches_total', 'Duplicate batches from idempotent producers'),
   repeatedRecords: counter(
     'repeated_records_total',
-    'Records left out because their topic has `ringmq.dedup` and had them already'
+    'Records dropped as duplicates by `ringmq.dedup`'
   ),
   groupCommitBytes: histogram('group_commit_bytes', 'Bytes in one group write', [
     1024,
@@ -179,42 +183,45 @@ export const metrics = {
     4194304
   ]),
   syncSeconds: histogram('sync_seconds', 'Time of one write with its sync', latencySeconds),
-  fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches answered from the tail in memory'),
+  fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches served from the log tail in memory'),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
-  logBytes: gauge('log_bytes', 'Bytes of the logs of all partitions here', { perThread: true }),
+  logBytes: gauge('log_bytes', 'Total size of the partition logs on this broker', { perThread: true }),
   openFiles: gauge('open_files', 'Segment and index files open'),
   damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),
-  expiredRecords: counter('expired_records_total', 'Records that retention deleted here'),
-  expiredBytes: counter('expired_bytes_total', 'Bytes of log that retention deleted here'),
+  expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
+  expiredBytes: counter('expired_bytes_total', 'Bytes of log deleted by retention'),
   refusingPartitions: gauge(
     'refusing_partitions',
-    'Partitions that take no writes because their disk is full or fails'
+    'Partitions that reject writes because their disk is full or failing'
   ),
-  replicatedRecords: counter('replicated_records_total', 'Records that followers here took from their leaders'),
+  replicatedRecords: counter('replicated_records_total', 'Records that followers on this broker received from leaders'),
   replicatedBytes: counter(
     'replicated_bytes_total',
-    'Bytes of record batches that followers here took from their leaders',
+    'Bytes of record batches that followers on this broker received from leaders',
     { perThread: true }
   ),
-  leaderPartitions: gauge('leader_partitions', 'Partitions whose leader is here'),
-  leaderlessReplicas: gauge('leaderless_replicas', 'Replicas here that know no leader'),
-  stalledPartitions: gauge('stalled_partitions', 'Job queues and coordinators that lead here and serve nobody'),
-  elections: counter('elections_total', 'Elections that groups here have begun'),
+  leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
+  leaderlessReplicas: gauge('leaderless_replicas', 'Replicas on this broker without a known leader'),
+  stalledPartitions: gauge(
+    'stalled_partitions',
+    'Job queues and coordinators that this broker leads but that do not serve requests'
+  ),
+  elections: counter('elections_total', 'Raft elections started by replicas on this broker'),
   discoveryRegistered: gauge('discovery_registered', 'Whether other brokers can find this one in etcd'),
-  discoveryFailures: counter('discovery_failures_total', 'Rounds that etcd did not answer'),
+  discoveryFailures: counter('discovery_failures_total', 'Failed rounds of discovery requests to etcd'),
   quarantinedPartitions: gauge('quarantined_partitions', 'Partitions not served because their log is damaged'),
 
-  pendingMessages: gauge('pending_messages', 'Delayed and half messages that wait in partitions led here'),
+  pendingMessages: gauge('pending_messages', 'Delayed and half messages waiting in partitions that this broker leads'),
   halfMessagesInDoubt: gauge(
     'half_messages_in_doubt',
-    'Half messages in partitions led here that an operator has to decide'
+    'Half messages that an operator must decide, in partitions that this broker leads'
   ),
-  pendingBytes: gauge('pending_bytes', 'Bytes of these messages'),
-  pendingKeptBytes: gauge('pending_kept_bytes', 'Bytes of files here that are kept for pending messages alone'),
+  pendingBytes: gauge('pending_bytes', 'Bytes of pending messages in partitions that this broker leads'),
+  pendingKeptBytes: gauge('pending_kept_bytes', 'Bytes of files that are retained only for pending messages'),
   pendingDelivered: counter('pending_delivered_total', 'Pending messages delivered'),
   pendingCancelled: counter('pending_cancelled_total', 'Pending messages cancelled or rolled back'),
-  pendingRetried: counter('pending_retried_total', 'Deliveries of messages that failed and were tried again'),
-  pendingLateSeconds: histogram('pending_late_seconds', 'From the time at which a message was due to its delivery', [
+  pendingRetried: counter('pending_retried_total', 'Deliveries of pending messages that failed and were retried'),
+  pendingLateSeconds: histogram('pending_late_seconds', 'Time from the due time of a message to its delivery', [
     0.001,
     0.0025,
     0.005,
@@ -228,31 +235,31 @@ export const metrics = {
     60,
     600
   ]),
-  wheelEntries: gauge('timing_wheel_entries', 'Times that the timing wheel waits for', { perThread: true }),
+  wheelEntries: gauge('timing_wheel_entries', 'Timers in the timing wheel', { perThread: true }),
 
-  jobCommands: counters('job_commands_total', 'Commands of clients of the job queue, by name', 'command', jobCommands),
-  jobsPut: counter('jobs_put_total', 'Jobs that clients of the job queue have put'),
-  jobsReady: gauge('jobs_ready', 'Jobs that wait for a worker, where the leader of the job queue is here'),
-  jobsDelayed: gauge('jobs_delayed', 'Jobs that wait for their time'),
-  jobsReserved: gauge('jobs_reserved', 'Jobs that a worker has'),
-  jobsBuried: gauge('jobs_buried', 'Jobs that wait until somebody kicks them'),
-  jobListeners: gauge('job_listeners', 'Whether clients of the job queue can connect to this broker'),
-  jobConnections: gauge('job_connections', 'Open connections of clients of the job queue'),
+  jobCommands: counters('job_commands_total', 'Commands from job queue clients, by name', 'command', jobCommands),
+  jobsPut: counter('jobs_put_total', 'Jobs put by job queue clients'),
+  jobsReady: gauge('jobs_ready', 'Jobs waiting for a worker, if this broker leads the job queue'),
+  jobsDelayed: gauge('jobs_delayed', 'Jobs waiting for their delay to end'),
+  jobsReserved: gauge('jobs_reserved', 'Jobs reserved by workers'),
+  jobsBuried: gauge('jobs_buried', 'Buried jobs waiting to be kicked'),
+  jobListeners: gauge('job_listeners', 'Whether job queue clients can connect to this broker'),
+  jobConnections: gauge('job_connections', 'Open connections of job queue clients'),
   jobConnectionsOpened: counter(
     'job_connections_opened_total',
-    'Connections of clients of the job queue that were accepted'
+    'Connections accepted from job queue clients'
   ),
-  jobProducers: gauge('job_producers', 'Of the open connections, those that have put a job'),
-  jobWorkers: gauge('job_workers', 'Of the open connections, those that have reserved a job'),
-  jobWaits: gauge('job_waits', 'Of the open connections, those that wait for a job'),
+  jobProducers: gauge('job_producers', 'Open connections that have put a job'),
+  jobWorkers: gauge('job_workers', 'Open connections that have reserved a job'),
+  jobWaits: gauge('job_waits', 'Open connections that are waiting for a job'),
 
-  partitions: gauge('partitions', 'Partitions placed here', { perThread: true }),
+  partitions: gauge('partitions', 'Partitions on this broker', { perThread: true }),
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
-  actorRestarts: counter('actor_restarts_total', 'Actors restarted after a defect', { perThread: true }),
+  actorRestarts: counter('actor_restarts_total', 'Actors restarted after a crash', { perThread: true }),
   threadRestarts: counter('thread_restarts_total', 'Threads replaced'),
   mailboxRefusals: counter(
     'mailbox_refusals_total',
-    'Messages refused because the mailbox was full or its actor not there',
+    'Messages rejected because the mailbox was full or its actor did not exist',
     { perThread: true }
   ),
   ringFull: counter('ring_full_total', 'Times a frame waited because the ring to another thread was full', {
@@ -262,22 +269,28 @@ export const metrics = {
   doorbellRings: counter('doorbell_rings_total', 'Times a sleeping thread was woken', { perThread: true }),
   groupMembers: gauge('group_members', 'Members of consumer groups'),
 
-  transactionsOpen: gauge('transactions_open', 'Transactions that are open, where their coordinator is here'),
-  transactionsOldestSeconds: gauge('transactions_oldest_seconds', 'For how long the oldest of these has been open'),
+  transactionsOpen: gauge('transactions_open', 'Open transactions that this broker coordinates'),
+  transactionsOldestSeconds: gauge(
+    'transactions_oldest_seconds',
+    'Age of the oldest open transaction that this broker coordinates'
+  ),
   transactionsHanging: gauge(
     'transactions_hanging',
-    'Transactions that have been open in partitions led here for longer than any may be'
+    'Transactions open for longer than the maximum timeout, in partitions that this broker leads'
   ),
-  transactionsCommitted: counter('transactions_committed_total', 'Transactions that coordinators here have committed'),
-  transactionsAborted: counter('transactions_aborted_total', 'Transactions that coordinators here have aborted'),
+  transactionsCommitted: counter(
+    'transactions_committed_total',
+    'Transactions committed by coordinators on this broker'
+  ),
+  transactionsAborted: counter('transactions_aborted_total', 'Transactions aborted by coordinators on this broker'),
 
   peerBytesIn: counter('peer_received_bytes_total', 'Bytes read from other brokers', { perThread: true }),
   peerBytesOut: counter('peer_sent_bytes_total', 'Bytes written to other brokers', { perThread: true }),
-  peerConnections: gauge('peer_connections', 'Connections that other brokers have made to this one', {
+  peerConnections: gauge('peer_connections', 'Incoming connections from other brokers', {
     perThread: true
   }),
-  peerLinks: gauge('peer_links', 'Connections to other brokers that are open', { perThread: true }),
-  peersDown: gauge('peers_down', 'Other brokers that do not answer'),
+  peerLinks: gauge('peer_links', 'Open outgoing connections to other brokers', { perThread: true }),
+  peersDown: gauge('peers_down', 'Other brokers that do not respond'),
   peerDropped: counters(
     'peer_dropped_messages_total',
     'Messages between brokers that were dropped, by reason',
@@ -286,13 +299,15 @@ export const metrics = {
   ),
   peerRefusals: counters(
     'peer_refusals_total',
-    'Connections and questions of other brokers that were refused, by reason',
+    'Rejected connections and requests from other brokers, by reason',
     'reason',
     peerRejectionReasons
   ),
 
-  loopLagSeconds: gauge('event_loop_lag_seconds', 'How late the last beat of the thread was', { perThread: true }),
-  loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy since the last beat', {
+  loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {
+    perThread: true
+  }),
+  loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy in the latest sample', {
     perThread: true
   })
 } as const satisfies Record<string, Metric>

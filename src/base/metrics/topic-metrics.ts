@@ -29,18 +29,22 @@ function declare (kind: MetricKind, name: string, help: string): TopicMetric {
 }
 
 export const topicMetrics = {
-  appendedRecords: declare('counter', 'topic_appended_records_total', 'Records appended by leaders here, by topic'),
+  appendedRecords: declare(
+    'counter',
+    'topic_appended_records_total',
+    'Records appended by leaders on this broker, by topic'
+  ),
   appendedBytes: declare(
     'counter',
     'topic_appended_bytes_total',
-    'Bytes of record batches appended by leaders here, by topic'
+    'Bytes of record batches appended by leaders on this broker, by topic'
   ),
-  fetchedBytes: declare('counter', 'topic_fetched_bytes_total', 'Bytes of record batches given to clients, by topic'),
-  logBytes: declare('gauge', 'topic_log_bytes', 'Bytes of the logs here, by topic'),
+  fetchedBytes: declare('counter', 'topic_fetched_bytes_total', 'Bytes of record batches fetched by clients, by topic'),
+  logBytes: declare('gauge', 'topic_log_bytes', 'Size of the logs on this broker, by topic'),
   pendingMessages: declare(
     'gauge',
     'topic_pending_messages',
-    'Delayed and half messages that wait in partitions led here, by topic'
+    'Delayed and half messages waiting in partitions that this broker leads, by topic'
   )
 }
 export const topicMetricList: readonly TopicMetric[] = declared

@@ -17,7 +17,7 @@ export function markedEncoding (bytes: Uint8Array): MarkedEncoding | undefined {
 export function decodeText (bytes: Uint8Array): string {
   const encoding = markedEncoding(bytes)
   if (encoding === undefined && bytes.includes(0)) {
-    throw new TypeError('not UTF-8 but UTF-16 or UTF-32 without a byte-order mark, or no text; save it as UTF-8')
+    throw new TypeError('not UTF-8 but UTF-16 or UTF-32 without a byte-order mark, or not text; save it as UTF-8')
   }
   try {
     return new TextDecoder(encoding ?? 'utf-8', { fatal: true }).decode(bytes).replaceAll(/\r\n?/g, '\n')

@@ -43,11 +43,11 @@ export class Beanstalk {
     })
     if (words[0] === 'JOB_TOO_BIG') {
       throw new Error(
-        'the job queue takes no jobs of this --size; see jobs_max_bytes in its configuration, or -z of beanstalkd'
+        'the job queue rejects jobs of this --size; see jobs_max_bytes in its configuration, or -z of beanstalkd'
       )
     }
     if (words[0] !== wanted) {
-      throw new Error(`the job queue answered ${words.join(' ')} to ${command.split(/\s/, 1)[0]!}`)
+      throw new Error(`the job queue responded with ${words.join(' ')} to ${command.split(/\s/, 1)[0]!}`)
     }
     return words
   }

@@ -96,7 +96,7 @@ function tellLeft ({ topic, brokers }: Load, error: unknown): void {
   if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return
   const command = commandLine(`delete-topic --topic ${topic}`, brokers.map(formatAddress))
   printNote(
-    `ringmq: topic ${topic} may be left there (${
+    `ringmq: topic ${topic} may be left behind (${
       error instanceof Error ? error.message : String(error)
     }); delete it with: ${command}`
   )
@@ -171,11 +171,13 @@ async function run (
 function failureOf ({ address, code }: Cut, timeoutMs: number): CliError {
   return code === 'TIMEOUT'
     ? new CliError(
-      `the broker at ${address} did not answer within ${timeoutMs} ms during the run; try less load, or a longer --timeout`,
+      `the broker at ${address} did not respond within ${timeoutMs} ms during the run; ` +
+        'try less load, or use a longer --timeout',
       exitCode.timedOut
     )
     : new CliError(
-      `the connection to the broker at ${address} failed during the run (${code}); if the broker still runs, its log says why`,
+      `the connection to the broker at ${address} failed during the run (${code}); ` +
+        'if the broker still runs, its log says why',
       exitCode.unreachable
     )
 }
@@ -200,7 +202,7 @@ async function withThreads<T> (
     return await Promise.race([
       watch(counts, AbortSignal.any([signal, ended.signal])),
       loads.then(() => {
-        throw new Error('the load has ended by itself')
+        throw new Error('the load ended unexpectedly')
       })
     ])
   } finally {

@@ -149,7 +149,7 @@ function startFailure (error: NodeJS.ErrnoException & { readonly port?: number }
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
       return new CliError(
-        `cannot start: ${config.bindAddr} is no address of this machine; choose another with --bind-addr`
+        `cannot start: ${config.bindAddr} is not an address of this machine; choose another with --bind-addr`
       )
     case 'ENOSPC':
     case 'EDQUOT':

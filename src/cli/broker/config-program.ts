@@ -4,17 +4,17 @@ import { addBrokerFlags, type BrokerFlags } from './broker-command.ts'
 import { examples } from '../help.ts'
 
 export function addConfigCommands (program: Command): void {
-  const config = program.command('config').description('check configuration files, and show what is set')
+  const config = program.command('config').description('check configuration files, and show the effective settings')
   addBrokerFlags(
-    config.command('check <file>').description('list all mistakes in a configuration file, of a broker or a client')
+    config.command('check <file>').description('list all errors in the configuration file of a broker or a client')
   )
     .addHelpText(
       'after',
       examples('config check broker.yaml', 'config check broker.yaml --raft-addr 10.0.0.5:7001') +
-        '\nVariables and flags count as for a broker that is started here.'
+        '\nEnvironment variables and flags apply as they do when a broker starts.'
     )
     .action(async (file: string, flags: BrokerFlags) => (await import('./config-commands.ts')).checkConfig(file, flags))
-  addBrokerFlags(config.command('show').description('show every setting, its value, and where that comes from'))
+  addBrokerFlags(config.command('show').description('show every setting with its value and source'))
     .option('--json', 'JSON instead of a table')
     .addHelpText(
       'after',

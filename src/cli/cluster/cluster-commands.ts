@@ -80,7 +80,9 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
   announce(
     moves,
     flags,
-    `broker ${label} gives up its replicas of ${plural(moves.length, 'partition')}; if all went at once, so:`
+    `broker ${label} gives up its replicas of ${
+      plural(moves.length, 'partition')
+    }; if all moved at once, the plan would be:`
   )
   if (flags.dryRun === true) return
   const left = await admin.drain(nodeId, true)
@@ -100,7 +102,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
   })
   printResult(
     flags,
-    `broker ${label} is empty: it can be stopped, and taken off with: ${
+    `broker ${label} is empty: it can be stopped, and then removed with: ${
       commandLine(`cluster remove ${wordFor(nodeId, status)}`, config.brokerAddrs)
     }`
   )
@@ -115,7 +117,7 @@ export async function movePartition (
   const admin = new ClusterAdmin(session.cluster)
   const partition = parsePartition(partitionText)
   if ((flags.to === undefined) === (flags.cancel !== true)) {
-    throw new CliError('say either --to BROKER,… or --cancel', exitCode.usage)
+    throw new CliError('specify either --to BROKER,… or --cancel', exitCode.usage)
   }
   if (flags.cancel === true) {
     await admin.reassign([{ topic, partition, replicas: null }])
@@ -143,7 +145,7 @@ export async function transferLeader (
 ): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const partition = parsePartition(partitionText)
-  if (flags.to === undefined) throw new CliError('say which broker is to lead: --to BROKER', exitCode.usage)
+  if (flags.to === undefined) throw new CliError('specify the new leader with --to BROKER', exitCode.usage)
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
@@ -237,7 +239,7 @@ async function execute (
   if (moves.length === 0) return
   await admin.reassign(moves, resizes)
   if (flags.wait !== true) {
-    return printResult(flags, `they are on their way; see ${commandLine('cluster status', config.brokerAddrs)}`)
+    return printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config.brokerAddrs)}`)
   }
   const wanted = new Set(moves.map(labelOf))
   await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, {
@@ -293,7 +295,7 @@ function parseBrokers (text: string, status: ClusterStatus, flags: ClusterFlags)
     throw new CliError(
       `--to: ${
         JSON.stringify(text)
-      } is not allowed; allowed: different brokers with commas between them, the preferred leader first`,
+      } is not allowed; allowed: a comma-separated list of distinct brokers, the preferred leader first`,
       exitCode.usage
     )
   }

@@ -13,15 +13,15 @@ export function addClusterCommands (program: Command): void {
 
   add(
     'status',
-    'brokers, controller, and partitions that lack replicas',
+    'show brokers, the controller and under-replicated partitions',
     ['status'],
     commands => commands.showStatus
   )
-    .option('--internal', 'also list partitions of topics that the brokers keep for themselves')
+    .option('--internal', 'also list the partitions of internal topics')
   waits(
     namesBroker(add(
       'add <broker>',
-      'give a broker that has joined its share of all replicas',
+      'move a fair share of the replicas to a broker that has joined',
       ['add broker-4 --wait'],
       commands => (session, flags: ClusterFlags, [broker]) => commands.addBroker(session, flags, broker!)
     ))
@@ -29,26 +29,26 @@ export function addClusterCommands (program: Command): void {
   waits(
     namesBroker(add(
       'drain <broker>',
-      'move all replicas away from a broker and keep new ones from it',
+      'move all replicas off a broker and place no new ones on it',
       ['drain 3 --wait'],
       commands => (session, flags: ClusterFlags, [broker]) => commands.drainBroker(session, flags, broker!)
     ))
   )
-    .option('--undo', 'let the broker take partitions again')
+    .option('--undo', 'allow replicas on the broker again')
   waits(
     namesBroker(add(
       'move <topic> <partition>',
-      'put a partition on other brokers',
+      'reassign a partition to other brokers',
       ['move orders 0 --to 4,2,3'],
       commands => (session, flags: ClusterFlags, [topic, partition]) =>
         commands.movePartition(session, flags, topic!, partition!)
     ))
   )
-    .option('--to <brokers>', 'brokers by id or name, with commas; the first is the preferred leader')
-    .option('--cancel', 'take back a move that is under way')
+    .option('--to <brokers>', 'comma-separated broker ids or names; the first is the preferred leader')
+    .option('--cancel', 'cancel a reassignment in progress')
   namesBroker(add(
     'transfer-leader <topic> <partition>',
-    'let another replica lead a partition, now and later',
+    'make another replica the leader and the preferred leader of a partition',
     ['transfer-leader orders 0 --to 2'],
     commands => (session, flags: ClusterFlags, [topic, partition]) =>
       commands.transferLeader(session, flags, topic!, partition!)
@@ -56,14 +56,14 @@ export function addClusterCommands (program: Command): void {
     .option('--to <broker>', 'broker by id or name')
   add(
     'upgrade',
-    'raise the feature level after all brokers are upgraded; there is no way back',
+    'raise the feature level after all brokers are upgraded; this cannot be undone',
     ['upgrade'],
     commands => commands.upgradeCluster
   )
-    .option('--dry-run', 'only tell whether all brokers can work at the next level')
+    .option('--dry-run', 'only check whether all brokers support the new level')
   namesBroker(add(
     'remove <broker>',
-    'strike off a broker that is drained and stopped',
+    'unregister a broker that is drained and stopped',
     ['remove 3'],
     commands => (session, flags: ClusterFlags, [broker]) => commands.removeBroker(session, flags, broker!)
   ))
@@ -71,13 +71,13 @@ export function addClusterCommands (program: Command): void {
 
 function namesBroker (command: Command): Command {
   return command
-    .option('--id', 'take what names a broker as its number only')
-    .option('--name', 'take what names a broker as its node_id only')
+    .option('--id', 'match brokers only by their numeric id')
+    .option('--name', 'match brokers only by their name (node_id)')
 }
 
 function waits (command: Command): Command {
   return command
     .option('--dry-run', 'only show what would move')
-    .option('--wait', 'until all is there, with a progress bar')
-    .option('--wait-timeout <duration>', 'longest wait', '1h')
+    .option('--wait', 'wait until all replicas have moved, with a progress bar')
+    .option('--wait-timeout <duration>', 'timeout of --wait', '1h')
 }

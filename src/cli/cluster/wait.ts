@@ -45,7 +45,7 @@ export async function waitUntilNone (
       if (count === 0) return
       if (systemClock.monotonicMs() > deadlineMs) {
         throw new CliError(
-          `${count} of ${total} are still on their way after ${waitTimeout}, and go on; see ${
+          `${count} of ${total} are still moving after ${waitTimeout}; the cluster continues to move them; see ${
             commandLine('cluster status', brokers)
           }`,
           exitCode.timedOut

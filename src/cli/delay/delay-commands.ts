@@ -45,10 +45,12 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const topic = requireTopic(session.config)
   const { after, at, level, ownId: ownIds = [], message: value, key, json } = flags
   if (value === undefined) throw new CliError('no text given; use --message TEXT', exitCode.usage)
-  if (ownIds.length > 1) throw new CliError('a message has one own id; use --own-id once', exitCode.usage)
+  if (ownIds.length > 1) {
+    throw new CliError('a message can have only one idempotency key; use --own-id once', exitCode.usage)
+  }
   if ([after, at, level].filter(given => given !== undefined).length !== 1) {
     throw new CliError(
-      'say when to deliver it, with one of: --after DURATION, --at TIME, --level LEVEL',
+      'specify the delivery time with one of: --after DURATION, --at TIME, --level LEVEL',
       exitCode.usage
     )
   }
@@ -57,7 +59,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
     : delayLevels.findIndex((name, index) => level === name || level === String(index + 1)) + 1
   if (number === 0) reject('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
-  const afterMs = after === undefined ? undefined : parseSpan('--after', after)
+  const afterMs = after === undefined ? undefined : parseDelay(after)
   const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(headerOf)) }
   const options = { ownId: ownIds[0] }
 
@@ -69,8 +71,14 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
     ? await producer.produceDelayedAfter(message, afterMs, options)
     : await producer.produceDelayed(message, number as DelayLevel, options)
   // Without this note, a misspelt topic name would go unnoticed until the message is due.
-  if (isNew) printNote(`there was no topic ${topic}: the broker made it`)
+  if (isNew) printNote(`there was no topic ${topic}: the broker created it`)
   show([await producer.query(id)], json)
+}
+
+/** The broker enforces the topic's limit. Only a delay that is too large to be sent is rejected here. */
+function parseDelay (text: string): number {
+  const ms = parseSpan('--after', text)
+  return Number.isSafeInteger(ms) ? ms : reject('--after', text, 'a duration up to the topic setting ringmq.delay.max')
 }
 
 function headerOf (text: string): [name: string, value: string] {
@@ -94,10 +102,10 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
   const names = namesOf(session, flags, ids)
   const { at, after } = flags
   if ((at === undefined) === (after === undefined)) {
-    throw new CliError('say when to deliver it, with either --after DURATION or --at TIME', exitCode.usage)
+    throw new CliError('specify the delivery time with either --after DURATION or --at TIME', exitCode.usage)
   }
   const atMs = at === undefined
-    ? Math.round(systemClock.wallMs() + parseSpan('--after', after!))
+    ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
   const { producer } = await open(session)
   showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'waiting', flags.json)
@@ -122,7 +130,7 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
   } else console.log(messagesAsText(found, systemClock.wallMs()))
   if (isMore) {
     printNote(
-      `there are more; see them with --count N, or all numbers with: ${
+      `there are more; see them with --count N, or the totals with: ${
         commandLine(`delay stats --topic ${shellWord(topic)}`, session.config.brokerAddrs)
       }`
     )
@@ -180,7 +188,7 @@ function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly st
     throw new CliError(
       `${
         JSON.stringify(wrong)
-      } is no id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: --topic NAME --own-id ${
+      } is not a delayed message id like 4f1c22ab-0-17; for an idempotency key use: --topic NAME --own-id ${
         shellWord(wrong)
       }`,
       exitCode.usage

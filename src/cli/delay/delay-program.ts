@@ -7,16 +7,16 @@ export function addDelayCommands (program: Command): void {
   const add = addClientGroup(
     program,
     'delay',
-    'send messages that are delivered later; find, move and cancel them',
+    'send messages that are delivered later; query, reschedule and cancel them',
     () => import('./delay-commands.ts')
   )
   const named = (command: Command): Command =>
     command
       .option('--topic <name>', 'topic, for --own-id')
-      .option('--own-id <id>', "an own id, in place of the message's id; repeat it for more", collect)
+      .option('--own-id <id>', 'idempotency key, in place of the message id; repeat it for more', collect)
   const when = (command: Command): Command =>
     command
-      .option('--after <duration>', 'deliver after 90s, 30m or P1D')
+      .option('--after <duration>', 'deliver after a delay such as 90s, 30m or P1D')
       .option('--at <time>', 'deliver at a time such as 2026-12-31T18:00:00Z; UTC without a time zone')
 
   when(
@@ -29,36 +29,36 @@ export function addDelayCommands (program: Command): void {
     .option('--message <text>', 'text of the message')
     .option('--key <text>', 'key of the message')
     .option('--header <name=value>', 'a header; repeat it for more', collect)
-    .option('--own-id <id>', 'an id of your own: another message with it is refused while this one waits', collect)
-    .option('--level <level>', 'deliver after a usual delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
+    .option('--own-id <id>', 'idempotency key: another message with this key is rejected while this one waits', collect)
+    .option('--level <level>', 'deliver after a predefined delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
   named(add(
     'query [ids...]',
-    'tell what became of messages',
+    'show the state or outcome of messages',
     ['query --topic orders --own-id order-17 --json'],
     commands => commands.queryDelayed
   ))
   named(add(
     'cancel [ids...]',
-    'cancel messages that wait',
+    'cancel waiting messages',
     ['cancel --topic orders --own-id order-17'],
     commands => commands.cancelDelayed
   ))
   when(
-    named(add('reschedule [ids...]', 'give messages that wait another time', [
+    named(add('reschedule [ids...]', 'change the delivery time of waiting messages', [
       'reschedule --topic orders --own-id order-17 --after 2h'
     ], commands => commands.rescheduleDelayed))
   )
-  add('list', 'list the messages of a topic that wait, the next one first', [
+  add('list', 'list the waiting messages of a topic by due time', [
     'list --topic orders',
     'list --topic orders --from 2026-12-31 --until 2027-01-01 --count 1000'
   ], commands => commands.listDelayed)
     .option('--topic <name>', 'topic')
-    .option('--from <time>', 'only those that are due then or later')
-    .option('--until <time>', 'only those that are due before that')
-    .option('--count <n>', 'at most so many (default: 100)')
+    .option('--from <time>', 'only messages due at or after this time')
+    .option('--until <time>', 'only messages due before this time')
+    .option('--count <n>', 'maximum number of messages (default: 100)')
   add(
     'stats',
-    'count the messages that wait, and those that were delivered',
+    'count waiting and delivered messages',
     ['stats', 'stats --topic orders'],
     commands => commands.countDelayed
   )
@@ -66,7 +66,7 @@ export function addDelayCommands (program: Command): void {
     .addHelpText('after', '\nDelivered, cancelled and failed are counted since the leader of a partition was elected.')
   named(add(
     'why [ids...]',
-    "tell all that is known of a message's life",
+    'explain the state and history of messages',
     ['why --topic orders --own-id order-17'],
     commands => commands.explainDelayed
   ))

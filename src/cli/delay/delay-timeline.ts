@@ -14,11 +14,12 @@ const createdHeader = 'ringmq-created-at'
 /** Returns one line for each known fact about the message, other than its state. */
 export async function timelineOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
   const { id, topic: name, state, due, deliveredOffset } = message
-  if (id === null) return ['an own id finds its message only while that waits: the id that the producer got tells more']
+  if (id === null) return ['an idempotency key finds a message only while it waits; query by message id instead']
   const { topicPrefix, partition, offset } = parseMessageId(id)!
   if (name === null) {
     return [
-      `there is no topic whose id begins with ${topicPrefix}: it was deleted, with all its messages; a topic that is made anew has another id`
+      `there is no topic whose id begins with ${topicPrefix}: it was deleted, with all its messages; ` +
+      'a recreated topic has a new id'
     ]
   }
   const topic = (await cluster.topics([name]))[0]!
@@ -30,15 +31,14 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
     const lateMs = nowMs - due!.getTime()
     if (lateMs > lateMsMin) {
       lines.push(
-        `it is ${
-          spanAsText(lateMs)
-        } late: the leader may have been elected just now, its clock may be behind, or its disk may be full; its log says more`
+        `it is ${spanAsText(lateMs)} late: the leader may have been elected just now, its clock may be behind, ` +
+          'or its disk may be full; its log says more'
       )
     }
   } else if (state === 'delivered' && deliveredOffset !== null) {
     if (deliveredOffset < start) {
       lines.push(
-        `consumers find it no more: the partition begins at offset ${start} now, as retention or somebody deleted what was before`
+        `consumers can no longer read it: retention or delete-records removed the offsets below ${start}`
       )
     } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
   } else if (state === 'unknown') {

@@ -29,7 +29,7 @@ export function messageAsText (
     case 'prepared':
       return `${name} is a half message whose transaction is open`
     case 'inDoubt':
-      return `${name} is a half message that nobody committed or rolled back`
+      return `${name} is a half message in doubt: it was neither committed nor rolled back`
     case 'rolledBack':
       return `${name} was rolled back`
   }

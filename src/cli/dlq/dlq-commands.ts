@@ -61,7 +61,7 @@ async function listLetters (
   else if (letters.length === 0 && !isMore) {
     printLine(
       `no dead letters of ${names.topic} for group ${names.group}${
-        key === undefined && error === undefined ? '' : ' are like that'
+        key === undefined && error === undefined ? '' : ' match the filter'
       }`
     )
   } else console.log(lettersAsText(letters, systemClock.wallMs()))
@@ -79,7 +79,7 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   else for (const line of letters.flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
   if (missing.length > 0) {
-    throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}, or no longer`, exitCode.notFound)
+    throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}`, exitCode.notFound)
   }
 }
 
@@ -94,7 +94,7 @@ export async function settleDeadLetters (
   const isFiltered = Object.values(filter).some(value => value !== undefined)
   if (all === isFiltered) {
     throw new CliError(
-      `say which dead letters, with ${all ? 'either --all or a choice' : 'ids, --key, --error, or --all'}`,
+      `select dead letters with ${all ? 'either --all or a filter' : 'ids, --key, --error, or --all'}`,
       exitCode.usage
     )
   }
@@ -124,13 +124,13 @@ function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly R
   const wanted = [topic === undefined ? '' : ` of ${topic}`, group === undefined ? '' : ` for group ${group}`].join('')
   if (found.length === 0) {
     throw new CliError(
-      `there are no dead letters${wanted}; see what there is: ${commandLine('dlq list', config.brokerAddrs)}`,
+      `there are no dead letters${wanted}; list them with: ${commandLine('dlq list', config.brokerAddrs)}`,
       exitCode.notFound
     )
   }
   const choices = found.slice(0, 5).map(names => `--topic ${shellWord(names.topic)} --group ${shellWord(names.group)}`)
   throw new CliError(
-    `there are several kinds of dead letters${wanted}; say which: ${choices.join(', or ')}${
+    `there are several dead-letter topics${wanted}; choose one: ${choices.join(', or ')}${
       found.length > choices.length ? ', …' : ''
     }`,
     exitCode.usage

@@ -6,30 +6,30 @@ export function addDlqCommands (program: Command): void {
   const add = addClientGroup(
     program,
     'dlq',
-    'show messages that consumers have given up, try them again, or drop them',
+    'show, redrive or drop dead letters: messages that consumers have given up on',
     () => import('./dlq-commands.ts')
   )
   const ofTopic = (command: Command): Command =>
     command
       .option('--topic <name>', 'the topic that the consumers read')
-      .option('--group <name>', 'the group of the consumers; not needed if only one has dead letters of the topic')
+      .option('--group <name>', 'the consumer group; optional if only one group has dead letters for the topic')
   const filtered = (command: Command): Command =>
     ofTopic(command)
       .option('--key <text>', 'only messages with this key')
-      .option('--error <text>', 'only those whose error contains this text')
+      .option('--error <text>', 'only messages whose error contains this text')
 
   filtered(add('list', 'count the dead letters of each group, or list those of one topic', [
     'list',
     'list --topic orders --error timeout'
   ], commands => commands.listDeadLetters))
-    .option('--count <n>', 'at most so many (default: 100)')
+    .option('--count <n>', 'maximum number of dead letters (default: 100)')
   ofTopic(add(
     'show <ids...>',
     'show dead letters with their headers and values',
     ['show 0-17 --topic orders'],
     commands => commands.showDeadLetters
   ))
-  filtered(add('redrive [ids...]', 'let the group that failed try dead letters again', [
+  filtered(add('redrive [ids...]', 'redeliver dead letters to the group that failed to process them', [
     'redrive 0-17 --topic orders',
     'redrive --topic orders --error timeout',
     'redrive --topic orders --all'

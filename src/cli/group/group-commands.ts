@@ -88,7 +88,7 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const target = parseTarget(flags, systemClock.wallMs())
   const choices = flags.topic?.map(parseTopic)
   if ((choices === undefined) === (flags.allTopics !== true)) {
-    throw new CliError('say either --topic TOPIC or --all-topics', exitCode.usage)
+    throw new CliError('specify either --topic TOPIC or --all-topics', exitCode.usage)
   }
   const execute = flags.execute === true
   if (execute && flags.dryRun === true) throw new CliError('--dry-run and --execute exclude each other', exitCode.usage)
@@ -145,7 +145,7 @@ async function partitionsToReset (
     if (topic === undefined) {
       if (skipsGone) continue
       throw new CliError(
-        `there is no topic ${name}; see what there is: ${commandLine('list-topics', config.brokerAddrs)}`,
+        `there is no topic ${name}; list the topics: ${commandLine('list-topics', config.brokerAddrs)}`,
         exitCode.notFound
       )
     }
@@ -268,7 +268,7 @@ function requireNoMembers (session: Session, { id, state, members }: Group, purp
 }
 
 const stopFirst = ({ config }: Session, name: string, purpose: string): string =>
-  `stop its consumers first to ${purpose} (one that was killed counts until its session ends); see ${
+  `stop its consumers first to ${purpose} (a killed consumer is a member until its session expires); see ${
     commandLine(`group describe --group ${shellWord(name)}`, config.brokerAddrs)
   }`
 

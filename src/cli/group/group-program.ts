@@ -8,7 +8,7 @@ type Commands = typeof import('./group-commands.ts')
 
 export function addGroupCommands (program: Command): void {
   const group = program.command('group').description(
-    'show consumer groups and how far they are behind, and set their offsets'
+    'show consumer groups and their lag, and reset their offsets'
   )
   const add = (
     name: string,
@@ -43,25 +43,26 @@ export function addGroupCommands (program: Command): void {
     .option('--group <name>', 'group; repeat it for more', collect)
     .addHelpText(
       'after',
-      '\nLag counts the offsets from the committed one to the end of the partition. Lag in seconds is the age of the first unread message.\nA dash stands for what is not known.'
+      '\nLag counts the offsets from the committed one to the end of the partition. ' +
+        'Lag in seconds is the age of the first unread message.\nA dash means unknown.'
     )
-  add('reset-offsets', 'choose where a group without members goes on; shows the plan unless --execute is given', [
+  add('reset-offsets', 'reset the offsets of a group without members; a dry run unless --execute is given', [
     '--group billing --topic orders --to-earliest',
     '--group billing --topic orders:0,2 --by-duration 1h --execute',
     '--group billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute'
   ], commands => commands.resetOffsets)
     .option('--group <name>', 'group', collect)
     .option('--topic <topic>', 'topic, or TOPIC:0,1,2 for some of its partitions; repeat it for more', collect)
-    .option('--all-topics', 'all partitions of which the group has committed offsets')
-    .option('--to-earliest', 'to the first message there is')
+    .option('--all-topics', 'all partitions for which the group has committed offsets')
+    .option('--to-earliest', 'to the oldest message')
     .option('--to-latest', 'to the end: only new messages will be read')
     .option('--to-offset <offset>', 'to this offset')
     .option(
       '--to-datetime <time>',
-      'to the first message from a time on, such as 2026-12-31T18:00:00Z; UTC without a time zone'
+      'to the first message at or after a time such as 2026-12-31T18:00:00Z; UTC without a time zone'
     )
     .option('--by-duration <duration>', 'to the first message of the last 30m, 1h or PT1H')
-    .option('--shift-by <n>', 'by so many messages, forwards or (-10) back')
+    .option('--shift-by <n>', 'forwards by this many messages, or backwards if negative')
     .option('--to-current', 'to the committed offset, or to the end where there is none')
     .option('--dry-run', 'only show the plan: this is the default')
     .option('--execute', 'set the offsets')

@@ -49,7 +49,7 @@ export function parseTarget (flags: TargetFlags, nowMs: number): Target {
   if (toDatetime !== undefined) given.push({ kind: 'time', ms: parseMoment('--to-datetime', toDatetime) })
   if (byDuration !== undefined) given.push({ kind: 'time', ms: nowMs - parseSpan('--by-duration', byDuration) })
   if (given.length !== 1) {
-    throw new CliError(`say where the group is to go on, with one of: ${flagNames.join(', ')}`, exitCode.usage)
+    throw new CliError(`specify the new offsets with one of: ${flagNames.join(', ')}`, exitCode.usage)
   }
   return given[0]!
 }

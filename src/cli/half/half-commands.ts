@@ -40,7 +40,7 @@ export async function listHalfMessages ({ cluster, config }: Session, { all = fa
     printLine(
       all
         ? 'no half message waits for a decision'
-        : 'no half message is in doubt; see those whose producers are still asked with --all'
+        : 'no half message is in doubt; --all also lists those that are still being checked'
     )
   } else console.log(asText(found, systemClock.wallMs()))
   if (isMore) printNote('there are more; see them with --count N')
@@ -53,7 +53,7 @@ function asText (messages: readonly HalfMessage[], nowMs: number): string {
     const since = state === 'inDoubt'
       ? `in doubt for ${spanAsText(Math.max(0, ms))}`
       : ms < 0
-      ? `asked in ${spanAsText(-ms)}`
+      ? `next check in ${spanAsText(-ms)}`
       : `no producer for ${spanAsText(ms)}`
     table.push([id, topic, group, transactionId, since, checks, formatBytes(bytes)])
   }
@@ -69,7 +69,7 @@ export async function decideHalfMessages (
 ): Promise<void> {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
-    throw new CliError(`${JSON.stringify(wrong)} is no id of a half message, such as 4f1c22ab-0-17`, exitCode.usage)
+    throw new CliError(`${JSON.stringify(wrong)} is not a half message id like 4f1c22ab-0-17`, exitCode.usage)
   }
   // Contact the cluster first, so that an unreachable one is reported at once rather than after all retries.
   await cluster.brokers()

@@ -16,18 +16,18 @@ export function addHalfCommands (program: Command): void {
     ['list', 'list --topic orders --all'],
     commands => commands.listHalfMessages
   )
-    .option('--topic <name>', 'only those of this topic')
-    .option('--all', 'also those whose producers are still asked')
-    .option('--count <n>', 'at most so many (default: 100)')
+    .option('--topic <name>', 'only messages of this topic')
+    .option('--all', 'also messages that are still being checked with their producers')
+    .option('--count <n>', 'maximum number of messages (default: 100)')
   add(
     'commit <ids...>',
-    'send half messages to consumers',
+    'commit half messages, which delivers them to consumers',
     ['commit 4f1c22ab-0-17'],
     commands => (session, flags, ids) => commands.decideHalfMessages(session, flags, 'commit', ids)
   )
   add(
     'rollback <ids...>',
-    'drop half messages',
+    'roll back half messages, which discards them',
     ['rollback 4f1c22ab-0-17'],
     commands => (session, flags, ids) => commands.decideHalfMessages(session, flags, 'rollback', ids)
   )

@@ -26,7 +26,7 @@ export function checkTubes (names: readonly string[]): void {
   const wrong = names.find(name => !hasBytes(name, tubeBytesMax))
   if (wrong !== undefined) {
     throw new CliError(
-      `${JSON.stringify(wrong)} is no name of a tube; allowed: 1 to ${tubeBytesMax} bytes`,
+      `${JSON.stringify(wrong)} is not a valid tube name; allowed: 1 to ${tubeBytesMax} bytes`,
       exitCode.usage
     )
   }
@@ -56,7 +56,7 @@ export const isJobId = (text: string): boolean => /^[1-9]\d{0,14}$/.test(text)
 
 export function parseJobIds (words: readonly string[]): number[] {
   const wrong = words.find(word => !isJobId(word))
-  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is no id of a job, such as 17`, exitCode.usage)
+  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is not a job id like 17`, exitCode.usage)
   return [...new Set(words.map(Number))]
 }
 
@@ -66,5 +66,5 @@ export function parseToken (text: string | undefined): number {
   const token = Number(text)
   return /^\d{1,16}$/.test(text) && token > 0 && Number.isSafeInteger(token)
     ? token
-    : reject('--token', text, 'the number that `jobs reserve --then keep` told')
+    : reject('--token', text, 'the number that `jobs reserve --then keep` printed')
 }

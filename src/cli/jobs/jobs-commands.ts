@@ -119,7 +119,7 @@ export async function finishJobs (
   const token = parseToken(flags.token)
   if (token === 0 && (command === 'release' || command === 'touch')) {
     throw new CliError(
-      'only the worker that has a job can do that; use --token TOKEN, as `jobs reserve --then keep` told it',
+      'this needs the token of the reservation; use --token TOKEN, as printed by `jobs reserve --then keep`',
       exitCode.usage
     )
   }
@@ -148,8 +148,10 @@ const reasonsMax = 10
 
 function reasonOf (id: number, job: SeenJob | undefined, token: number): string {
   if (job === undefined) return `there is no job ${id}`
-  if (job.state !== 'reserved') return `job ${id} is ${job.state}${token === 0 ? '' : ', as its time to run was over'}`
-  return `a worker has job ${id}, for ${spanAsText(job.remainingMs)} at least`
+  if (job.state !== 'reserved') {
+    return `job ${id} is ${job.state}${token === 0 ? '' : ', because its time to run expired'}`
+  }
+  return `job ${id} is reserved by a worker for another ${spanAsText(job.remainingMs)}`
 }
 
 export async function pauseTube (

@@ -6,12 +6,12 @@ import type { JobsFlags } from './job-arguments.ts'
 const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await import('./jobs-commands.ts')
 
 export function addJobsCommands (program: Command): void {
-  const jobs = program.command('jobs').description('put jobs into tubes, do them, and see and repair what is there')
+  const jobs = program.command('jobs').description('put, reserve, inspect and manage jobs')
   const add = (name: string, about: string, lines: readonly string[], run: ClientRun<JobsFlags>): Command =>
     addClientCommand(jobs, name, about, lines, run)
   /** Adds --token to a command that a worker can run on a reserved job. */
   const byWorker = (command: Command): Command =>
-    command.option('--token <token>', 'of the reservation, as `reserve --then keep` told it')
+    command.option('--token <token>', 'token of the reservation, as printed by `reserve --then keep`')
 
   add(
     'put <tube> [body]',
@@ -27,25 +27,26 @@ export function addJobsCommands (program: Command): void {
     .option('--file <file>', 'put each line of a file as a job, without its \\n')
     .option('--whole', 'the whole file or stdin is one job, byte for byte')
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
-    .option('--delay <duration>', 'no worker gets the job before 90s, 30m or P1D have passed')
-    .option('--ttr <duration>', 'time to run: how long a worker has for the job, before others get it (default: 60s)')
-    .option('--own-id <id>', 'an id of your own: while a job of the tube has it, no other one is put')
+    .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
+    .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
+    .option('--own-id <id>', 'idempotency key: no second job is put while the tube has a job with this key')
   add(
     'reserve <tubes...>',
-    'take the next job: prints its body and deletes it',
+    'reserve the next job, print its body and delete it',
     ['reserve emails', 'reserve emails newsletters --count 10 --wait-timeout 1s', 'reserve emails --then keep --json'],
     async (session, flags, tubes) =>
       await (await import('./jobs-reserve-command.ts')).reserveJobs(session, flags, tubes)
   )
-    .option('--count <n>', 'how many jobs (default: 1)')
+    .option('--count <n>', 'number of jobs (default: 1)')
     .option(
       '--wait-timeout <duration>',
-      'longest wait for a job; 0: take only what is ready (default: until there is one)'
+      'longest wait for a job; 0: do not wait (default: no limit)'
     )
-    .option('--then <what>', 'what becomes of a job that is printed: delete, bury, release or keep (default: delete)')
+    .option('--then <what>', 'what to do with a job after printing it: delete, bury, release or keep (default: delete)')
     .addHelpText(
       'after',
-      '\nWith --then keep, the job stays reserved until its time to run is over. A script that does it tells the outcome with: delete, release, bury, or touch for more time.'
+      '\nWith --then keep, the job stays reserved until its time to run expires. ' +
+        'A script then finishes it with delete, release or bury, or extends the reservation with touch.'
     )
   add(
     'stats [tube]',
@@ -54,20 +55,20 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube)
   )
     .addHelpText('after', '\nWaiting counts the workers that wait for a job of the tube.')
-  add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube; they stay where they are', [
+  add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
     'peek emails',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
     .option('--state <state>', 'only jobs of the tube that are ready, delayed, reserved or buried')
-    .option('--count <n>', 'at most so many of each state, up to 1000 (default: 20)')
+    .option('--count <n>', 'maximum number of jobs per state, up to 1000 (default: 20)')
   add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
     'kick emails --count 1',
     'kick --id 17'
   ], async (session, flags, names) => await (await commands()).kickJobs(session, flags, names))
-    .option('--count <n>', 'at most so many of each tube (default: all)')
-    .option('--id', 'take the names as ids of jobs, which may also be delayed ones')
+    .option('--count <n>', 'maximum number of jobs per tube (default: all)')
+    .option('--id', 'treat the arguments as job ids; this also kicks delayed jobs')
   byWorker(
     add(
       'delete <ids...>',
@@ -87,21 +88,21 @@ export function addJobsCommands (program: Command): void {
   byWorker(
     add(
       'release <ids...>',
-      'give reserved jobs back to their tube',
+      'return reserved jobs to their tube',
       ['release 17 --token 3141592653589793 --delay 1m'],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'release', ids)
     )
   )
-    .option('--delay <duration>', 'no worker gets the job before 90s, 30m or P1D have passed')
+    .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
   byWorker(
     add(
       'touch <ids...>',
-      'give a worker the whole time to run again',
+      'restart the time to run of reserved jobs',
       ['touch 17 --token 3141592653589793'],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'touch', ids)
     )
   )
-  add('pause <tube> <duration>', 'give out no job of a tube for a while; 0 ends the pause', [
+  add('pause <tube> <duration>', 'stop reservations from a tube for a while; 0 ends the pause', [
     'pause emails 5m',
     'pause emails 0'
   ], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration!))

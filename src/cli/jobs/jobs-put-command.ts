@@ -27,7 +27,7 @@ export async function putJobs (
 ): Promise<void> {
   const { file, whole = false, ownId } = flags
   if (text !== undefined && (file !== undefined || whole)) {
-    throw new CliError('a text excludes --file and --whole', exitCode.usage)
+    throw new CliError('a body argument cannot be combined with --file or --whole', exitCode.usage)
   }
   if (ownId !== undefined && text === undefined && !whole) {
     throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
@@ -68,7 +68,7 @@ export async function putJobs (
 function describeStored (count: number, open: number): string {
   if (count + open === 0) return 'no job is stored'
   return `${plural(count, 'job')} ${count === 1 ? 'is' : 'are'} stored${count === 0 ? '' : ` (lines 1 to ${count})`}` +
-    (open === 0 ? '' : `, and perhaps up to ${open} more, which the broker did not answer for`)
+    (open === 0 ? '' : `, and perhaps up to ${open} more, which the broker did not acknowledge`)
 }
 
 function shapeOf (tube: string, { priority, delay, ttr, ownId }: JobsFlags): Omit<NewJob, 'body'> {
@@ -84,12 +84,12 @@ function shapeOf (tube: string, { priority, delay, ttr, ownId }: JobsFlags): Omi
 
 function show ({ id, isNew }: { readonly id: number, readonly isNew: boolean }, { json, ownId }: JobsFlags): void {
   console.log(json === true ? JSON.stringify({ id, isNew }) : String(id))
-  if (!isNew && json !== true) printNote(`job ${id} has the own id ${ownId} already; no other one was put`)
+  if (!isNew && json !== true) printNote(`job ${id} already has the idempotency key ${ownId}; no new job was put`)
 }
 
 function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {
   if (path !== undefined) return createReadStream(path, { highWaterMark: readBytes, signal })
-  if (process.stdin.isTTY) console.error(isWhole ? 'Ctrl-D ends the job' : 'one job a line; Ctrl-D ends')
+  if (process.stdin.isTTY) console.error(isWhole ? 'Ctrl-D ends the job' : 'one job per line; Ctrl-D ends')
   return addAbortSignal(signal, process.stdin)
 }
 

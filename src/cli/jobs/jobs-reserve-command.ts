@@ -108,7 +108,7 @@ async function finish (
   const late = jobs.filter((_job, i) => !responses[i]!.isDone).map(({ id }) => id)
   if (late.length > 0) {
     throw new CliError(
-      `the time to run was over before the output was read; other workers can get the same jobs: ${late.join(' ')}`,
+      `the time to run expired before the output was read; other workers can get the same jobs: ${late.join(' ')}`,
       exitCode.timedOut
     )
   }

@@ -76,7 +76,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   const base = offsetOfName(basename(path), 'log')
   if (base === undefined) {
     throw new CliError(
-      `${path} is no segment; its name is its first offset with 20 digits, such as ${
+      `${path} is not a segment; a segment is named after its base offset in 20 digits, such as ${
         basename(segmentPath('', 0, 'log'))
       }`,
       exitCode.usage

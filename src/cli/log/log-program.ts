@@ -4,19 +4,20 @@ import { examples } from '../help.ts'
 import type { InspectFlags } from './log-command.ts'
 
 export function addLogCommands (program: Command): void {
-  const log = program.command('log').description('look into the files of a broker')
+  const log = program.command('log').description('inspect the log files of a broker')
   log.command('inspect <path>').description(
     "show the batches of a partition's folder or of one segment, and check them; changes nothing"
   )
-    .option('--records', 'also the records of each batch, one a line')
-    .option('--json', 'one JSON object a line for each batch')
+    .option('--records', 'also show the records of each batch, one per line')
+    .option('--json', 'one line of JSON for each batch')
     .addHelpText(
       'after',
       examples(
         'log inspect data/topics/00000000000000000000000000000001-0',
         'log inspect data/topics/00000000000000000000000000000001-0/00000000000000000000.log --records'
       ) +
-        '\nThe folder of a partition is topics/TOPIC-ID-PARTITION in the data folder; list-topics shows the id, which is written without dashes there.'
+        '\nThe folder of a partition is topics/TOPIC-ID-PARTITION in the data folder; ' +
+        'list-topics shows the id, which is written without dashes there.'
     )
     .action(async (path: string, flags: InspectFlags) =>
       await (await import('./log-command.ts')).inspectLog(path, flags)

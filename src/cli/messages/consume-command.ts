@@ -41,7 +41,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     })) {
       const onDamage = ({ first, last, reason }: DamagedBatch): void => {
         printNote(
-          `passed over what partition ${fetched.partition} holds at offsets ${first} to ${last}, which cannot be read: ${reason}`
+          `skipped unreadable offsets ${first} to ${last} of partition ${fetched.partition}: ${reason}`
         )
       }
       for (const message of messagesIn(fetched, onDamage)) {
@@ -76,7 +76,9 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     )
   } else if (count === 0 && flags.follow !== true && process.stderr.isTTY) {
     printNote(
-      `no messages in ${name} from there on; see ${commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)}`
+      `no messages in ${name} from that position on; see ${
+        commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)
+      }`
     )
   }
 }

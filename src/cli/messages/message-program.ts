@@ -17,7 +17,7 @@ export function addMessageCommands (program: Command): void {
     .option('--file <file>', 'write each line of a file as a message, without its \\n')
     .option('--key <text>', 'key of every message: all go to the same partition')
     .option('--compression <codec>', 'none, gzip, snappy, lz4 or zstd (default: none)')
-    .option('--acks <who>', 'who must have a batch before it counts: all, 1 or 0 (default: all)')
+    .option('--acks <acks>', 'required acknowledgements: all, 1 or 0 (default: all)')
     .addHelpText(
       'after',
       examples(
@@ -25,27 +25,27 @@ export function addMessageCommands (program: Command): void {
         'produce --topic demo --file app.log --compression zstd',
         'produce --topic demo < app.log'
       ) +
-        '\nOrder is kept within a partition. Without --partition and --key, batches go to one partition after the other.'
+        '\nOrder is kept within a partition. Without --partition and --key, batches go to the partitions in turn.'
     )
     .action(async (flags: ClientFlags) => {
       const { produce } = await import('./produce-command.ts')
       await withSession('produce', flags, async session => await produce(session, flags))
     })
 
-  add('consume', 'read messages, one a line', ['topic', 'partition', 'offset', 'count'])
+  add('consume', 'read messages and print one per line', ['topic', 'partition', 'offset', 'count'])
     .option(
       '--from <start>',
-      'begin at a time such as 2026-12-31T18:00:00Z, at earliest, latest or an offset, or with -10 at the last ten messages'
+      'start at earliest, latest, an offset or a time such as 2026-12-31T18:00:00Z; -10: the last ten messages'
     )
-    .option('--until <time>', 'end at the first message from this time on')
+    .option('--until <time>', 'stop before the first message at or after this time')
     .option('--key <text>', 'only messages with this key')
-    .option('--follow', 'go on as messages arrive, until Ctrl-C')
+    .option('--follow', 'keep reading as messages arrive, until Ctrl-C')
     .option(
       '--isolation <level>',
-      'read-committed: only messages whose transactions are committed, up to the first one that is still open (default: read-uncommitted)'
+      'read-committed: skip aborted transactions, and stop at the first open one (default: read-uncommitted)'
     )
     .option('--committed', 'the same as --isolation read-committed')
-    .option('--json', 'one JSON object a line, with partition, offset, timestamp, key and headers')
+    .option('--json', 'one JSON object per line, with partition, offset, timestamp, key and headers')
     .addHelpText(
       'after',
       examples(
@@ -54,8 +54,10 @@ export function addMessageCommands (program: Command): void {
         'consume --topic demo --from 2026-01-01 --key order-17 --json',
         'consume --topic demo --partition 0 --offset 100 --count 50'
       ) +
-        '\nEach message is printed as its bytes and \\n: a file of lines that was produced comes back byte for byte; one whose last line lacks its \\n gains it.' +
-        "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. Others, such as kcat, may choose another one: --partition -1 reads all."
+        '\nEach message is printed as its bytes and \\n: ' +
+        'a file of lines that was produced comes back byte for byte; one whose last line lacks its \\n gains it.' +
+        "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. " +
+        'Others, such as kcat, may choose another one: --partition -1 reads all.'
     )
     .action(async (flags: ConsumeFlags) => {
       const { consume } = await import('./consume-command.ts')

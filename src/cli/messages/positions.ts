@@ -14,8 +14,8 @@ export type Place =
   { readonly kind: 'newest', readonly count: number }
 
 const newestMax = 10_000
-const anyPlace =
-  `earliest, latest, an offset, a time such as 2026-12-31T18:00:00Z, or -10 for the last ten messages (at most ${newestMax})`
+const anyPlace = 'earliest, latest, an offset, a time such as 2026-12-31T18:00:00Z, ' +
+  `or -10 for the last ten messages (at most ${newestMax})`
 
 /**
  * @param allowed  describes the allowed values in errors, if the flag does not accept every kind of position

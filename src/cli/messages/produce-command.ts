@@ -91,8 +91,8 @@ function describe (
   if (!(error instanceof MessageTooLargeError)) return describeFailure(error, placeOf(config))
   const what = isLines ? `line ${error.ordinal}` : 'the message'
   return {
-    text:
-      `${what} is too long: it has ${error.bytes} bytes, and topic ${config.topic} takes batches of at most ${bytesMax} bytes (max.message.bytes)`,
+    text: `${what} is too long: it has ${error.bytes} bytes, ` +
+      `and topic ${config.topic} accepts batches of at most ${bytesMax} bytes (max.message.bytes)`,
     code: exitCode.rejected
   }
 }
@@ -110,7 +110,7 @@ function describeStored (
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
     areFirst ? ` (lines 1 to ${acknowledged})` : ''
   }` +
-    (unknownOutcomes === 0 ? '' : `, and perhaps up to ${unknownOutcomes} more, which the broker did not answer for`)
+    (unknownOutcomes === 0 ? '' : `, and perhaps up to ${unknownOutcomes} more, which the broker did not acknowledge`)
 }
 
 async function sendText (value: Buffer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
@@ -142,7 +142,7 @@ async function sendFile (
 }
 
 async function sendStdin (writer: TopicWriter, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
-  if (process.stdin.isTTY) console.error('one message a line; Ctrl-D ends')
+  if (process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
   // A user may be typing, so each chunk is sent before the next one is read.
   await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => writer.push())
 }

@@ -17,11 +17,13 @@ export function noteEncoding (beginning: Buffer): void {
     console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
   } else if (encoding === undefined && isWindowsText(beginning)) {
     console.error(
-      "note: the lines end as on Windows, and their \\r is stored as part of each message; to leave it out, use: tr -d '\\r'"
+      'note: the lines end as on Windows, and their \\r is stored as part of each message; ' +
+        "to leave it out, use: tr -d '\\r'"
     )
   } else if (encoding !== undefined) {
     console.error(
-      `note: the input is ${encoding.toUpperCase()}, whose lines are not cut as text; turn it into UTF-8 first: iconv -f UTF-16 -t UTF-8`
+      `note: the input is ${encoding.toUpperCase()}, which cannot be split into lines correctly; ` +
+        'convert it to UTF-8 first: iconv -f UTF-16 -t UTF-8'
     )
   }
 }

@@ -18,7 +18,7 @@ const allowedLimits = 'an offset, a time such as 2026-12-31T18:00:00Z, or latest
 export async function addTopicPartitions ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
   const topic = requireTopic(config)
   if (flags.partitions === undefined) {
-    throw new CliError('no number given; use --partitions N, which counts the present ones, too', exitCode.usage)
+    throw new CliError('no number given; use --partitions N, where N is the new total', exitCode.usage)
   }
   await addPartitions(cluster, topic, config.partitions)
   printResult(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
@@ -38,7 +38,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
   const { before, dryRun = false, json = false } = flags
   const name = requireTopic(config)
   if (before === undefined) {
-    throw new CliError('say which messages, with --before OFFSET or --before TIME', exitCode.usage)
+    throw new CliError('select the messages with --before OFFSET or --before TIME', exitCode.usage)
   }
   const place = parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)

@@ -16,7 +16,9 @@ export async function createTopic ({ config, cluster }: Session, flags: ClientFl
   await suggesting(settings, () => cluster.createTopic(topic, config.partitions, config.replicas, settings))
   printLine(`created topic ${topic}: ${plural(config.partitions, 'partition')}, ${plural(config.replicas, 'replica')}`)
   if (config.replicas === 2) {
-    console.error('note: of 2 replicas both must agree, so the loss of either stops the topic; with 3 one may fail')
+    console.error(
+      'note: with 2 replicas a majority needs both, so losing either stops the topic; 3 tolerate one failure'
+    )
   }
 }
 

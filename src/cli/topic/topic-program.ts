@@ -38,7 +38,7 @@ const commands: readonly TopicCommand[] = [
       '--topic demo --partitions 3',
       '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864'
     ],
-    note: '--config NAME=VALUE makes a setting of the topic; repeat it for more.',
+    note: '--config NAME=VALUE sets a topic setting; repeat it for more.',
     load: async () => (await present()).createTopic
   },
   {
@@ -46,7 +46,7 @@ const commands: readonly TopicCommand[] = [
     original: 'list-topics',
     about: 'list all topics',
     uses: [],
-    flags: [json, ['--internal', 'also topics that the brokers keep for themselves']],
+    flags: [json, ['--internal', 'also list internal topics']],
     examples: ['', '--internal --json'],
     load: async () => (await present()).listTopics
   },
@@ -76,17 +76,17 @@ const commands: readonly TopicCommand[] = [
       '--topic demo --config retention.ms=86400000 --config ringmq.delay=true',
       '--topic demo --config retention.ms='
     ],
-    note:
-      '--config NAME=VALUE sets a setting of the topic, and NAME= brings back its default; repeat it for more. describe-topic shows those that are set.',
+    note: '--config NAME=VALUE changes a topic setting, and NAME= restores its default; repeat it for more. ' +
+      'describe-topic shows those that are set.',
     load: async () => (await present()).alterTopic
   },
   {
     name: 'add-partitions',
-    about: 'give a topic more partitions',
-    flags: [topicFlag, ['--partitions <n>', 'how many there are to be, with the present ones']],
+    about: 'add partitions to a topic',
+    flags: [topicFlag, ['--partitions <n>', 'the new total number of partitions']],
     examples: ['--topic demo --partitions 6'],
-    note:
-      'Most keys get another partition: the order between older and newer messages of a key is lost. Partitions cannot be taken away.',
+    note: 'Most keys move to another partition, so the order between older and newer messages of a key is lost. ' +
+      'Partitions cannot be removed.',
     load: async () => (await changes()).addTopicPartitions
   },
   {
@@ -97,13 +97,14 @@ const commands: readonly TopicCommand[] = [
       ['--partition <index>', 'only this partition'],
       [
         '--before <offset-or-time>',
-        'what lies below an offset, or before the first message from a time on, such as 2026-12-31T18:00:00Z; latest: all messages'
+        'delete below an offset, or up to the first message at or after a time such as 2026-12-31T18:00:00Z; ' +
+        'latest: all messages'
       ],
       ['--dry-run', 'only show what would be deleted'],
       json
     ],
     examples: ['--topic demo --before 2026-01-01', '--topic demo --partition 0 --before 100 --dry-run'],
-    note: 'Consumers no longer get these messages. The disk has more room when a whole segment is deleted.',
+    note: 'Consumers no longer get these messages. Disk space is freed when a whole segment is deleted.',
     load: async () => (await changes()).deleteTopicRecords
   }
 ]

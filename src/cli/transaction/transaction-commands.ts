@@ -106,7 +106,7 @@ function abortProblem (before: TransactionInfo, after: TransactionInfo | undefin
 const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>
   `${plural(countPartitions(topics), 'partition')} still ${
     countPartitions(topics) === 1 ? 'has' : 'have'
-  } to learn it: see whether they have leaders, with ${commandLine('cluster status', config.brokerAddrs)}`
+  } to write the marker: check for missing leaders with ${commandLine('cluster status', config.brokerAddrs)}`
 
 async function findTransaction ({ config }: Session, admin: TransactionAdmin, id: string): Promise<TransactionInfo> {
   const transaction = await admin.find(id)

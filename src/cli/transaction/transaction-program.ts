@@ -17,7 +17,7 @@ export function addTransactionCommands (program: Command): void {
     ['list', 'list --topic orders', 'list --all'],
     commands => commands.listTransactions
   )
-    .option('--topic <name>', 'only those that take part in this topic')
+    .option('--topic <name>', 'only transactions that include this topic')
     .option('--all', 'also transactional ids whose last transaction has ended')
   add(
     'describe',
@@ -28,7 +28,7 @@ export function addTransactionCommands (program: Command): void {
     .option('--id <id>', 'transactional id; repeat it for more', collect)
     .addHelpText(
       'after',
-      '\nConsumers that read only what is committed stop at the first message of an open transaction. A dash stands for what is not known.'
+      '\nRead-committed consumers stop at the first message of an open transaction. A dash means unknown.'
     )
   add(
     'abort',
@@ -39,6 +39,6 @@ export function addTransactionCommands (program: Command): void {
     .option('--id <id>', 'transactional id', collect)
     .addHelpText(
       'after',
-      '\nIts producer is told when it goes on. Brokers abort by themselves what is open for longer than its time-out.'
+      '\nThe producer gets an error at its next request. Brokers also abort any transaction that exceeds its timeout.'
     )
 }

@@ -94,7 +94,7 @@ export function transactionAsText (
         }, and holds up consumers there when that one has ended`
       )
     }
-    if (offsets === 0 && behind === 0) lines.push('holds up nobody')
+    if (offsets === 0 && behind === 0) lines.push('holds up no consumer')
   }
   return lines.join('\n')
 }

@@ -221,7 +221,10 @@ t.test('every wrong value is named with where it came from and what is allowed',
     'bind_port: 70000 (from broker.yaml:1) is not allowed; allowed: a whole number from 0 to 65535',
     'RINGMQ_AUTO_CREATE_TOPICS: "maybe" is not allowed; allowed: true or false',
     '--log-flush: "never" is not allowed; allowed: one of always, interval, os',
-    'log.segment_bytes: "big" (from broker.yaml:2) is not allowed; allowed: a size such as 64KiB, 1MiB or 1GiB (a number alone counts in B), from 1024 to 2147483647 bytes'
+    'log.segment_bytes: "big" (from broker.yaml:2) is not allowed; allowed: a size from 1KiB to 2147483647B, such as 1MiB (a number without a unit means B)'
+  ])
+  t.match(problemsOf(() => loadConfig({ flags: { loggingMaxBytes: '0' } })), [
+    /allowed: a size from 4KiB to 1TiB, such as 1MiB \(a number without a unit means MB\)$/
   ])
   t.match(problemsOf(() => loadConfig({ flags: { raftElectionRtt: 2 } })), [/more than raft.heartbeat_rtt/])
   t.match(problemsOf(() => loadConfig({ file: file('a: [') })), [/not readable as YAML/])

@@ -137,7 +137,7 @@ t.test('values are read as Kafka reads them', t => {
     }
   }
   t.match(readTopicSetting('cleanup.policy', 'compact').problem, /cannot be compacted yet/, 'the reason is told')
-  t.match(readTopicSetting('message.format.version', '3.0').problem, /since Kafka 4/)
+  t.match(readTopicSetting('message.format.version', '3.0').problem, /removed in Kafka 4/)
   t.end()
 })
 

@@ -156,7 +156,7 @@ t.test('what cannot be meant as it is written is refused with the reason', async
     ['{\n  "threads": 1, // one\n}', /\/\/ one: unknown key in \S+:2/],
     ['data_dir: "C:\\temp\\new"\n', /data_dir: .* write a Windows path in single quotes, or with \//],
     ['data_dir: "C:\\data"\n', /:1: not readable .*Windows path in single quotes/],
-    ['bind_port: 1\nbind_port: 2\n', /:2: not readable .*the key is there twice/],
+    ['bind_port: 1\nbind_port: 2\n', /:2: not readable .*the key appears twice/],
     [
       'log: {flush: os}\nlog.flush: always\n',
       /log\.flush: "always" \(from \S+:2\) contradicts "os" \(from \S+:1\); keep one of them/
@@ -183,5 +183,5 @@ t.test('what cannot be meant as it is written is refused with the reason', async
   })
   const { code, stderr } = await check(t, saved(t, 'log_dir:\ndiscovery:\n  endpoints:\n  # - 127.0.0.1:7001\n'))
   t.equal(code, 0)
-  t.match(stderr, /log_dir \(from \S+:1\) has no value, so its default counts\n.*discovery\.endpoints \(from \S+:3\)/)
+  t.match(stderr, /log_dir \(from \S+:1\) has no value, so its default is used\n.*discovery\.endpoints \(from \S+:3\)/)
 })

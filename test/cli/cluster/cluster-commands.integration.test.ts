@@ -232,7 +232,7 @@ t.test('drain: the controller empties a broker; the plan shows where things coul
   )
   t.match(
     (await run('drain', '3', '--wait')).stdout,
-    /broker 3 \(broker-3\) is empty: it can be stopped, and taken off with: npm run -s ringmq -- cluster remove 3 --broker \S+\n$/
+    /broker 3 \(broker-3\) is empty: it can be stopped, and then removed with: npm run -s ringmq -- cluster remove 3 --broker \S+\n$/
   )
   t.strictSame(
     new Set(requested.map(message => JSON.stringify(message))),
@@ -242,7 +242,7 @@ t.test('drain: the controller empties a broker; the plan shows where things coul
   t.strictSame(requested.at(-1), { kind: 'drain-broker', nodeId: 3, drain: false })
   t.match(await run('remove', '3'), {
     code: 7,
-    stderr: /^ringmq: the broker refused: broker 3 holds 4 replicas: drain it first \(INVALID_REQUEST\)\n$/
+    stderr: /^ringmq: the broker rejected the request: broker 3 holds 4 replicas: drain it first \(INVALID_REQUEST\)\n$/
   })
 })
 
@@ -279,7 +279,7 @@ t.test('a wait ends, the move does not', async t => {
   t.match(await run('drain', '3', '--wait', '--wait-timeout', '1s'), {
     code: 6,
     stderr:
-      /^ringmq: 4 of 4 are still on their way after 1s, and go on; see npm run -s ringmq -- cluster status --broker \S+\n$/
+      /^ringmq: 4 of 4 are still moving after 1s; the cluster continues to move them; see npm run -s ringmq -- cluster status --broker \S+\n$/
   })
   t.match(await run('drain', '3', '--wait', '--wait-timeout', 'soon'), {
     code: 2,
@@ -304,7 +304,7 @@ t.test('move', async t => {
   t.match(requested[1], { partitions: [{ topic, partition: 0, replicas: null }] })
   for (
     const [args, code, stderr] of [
-      [['0', '--to', '1,1'], 2, /different brokers/],
+      [['0', '--to', '1,1'], 2, /distinct brokers/],
       [['0', '--to', '1,9'], 4, /no broker 9/],
       [['6', '--to', '1'], 4, /has partitions 0 to 5, not 6/],
       [['x', '--to', '1'], 2, /partition: "x" is not allowed/],

@@ -85,7 +85,7 @@ t.test('a topic that a message makes is named, as its name may be misspelt', asy
   t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), {
     code: 0,
     stdout: /is due/,
-    stderr: 'there was no topic ordres: the broker made it\n'
+    stderr: 'there was no topic ordres: the broker created it\n'
   })
   t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), { code: 0, stderr: '' })
 })
@@ -123,7 +123,7 @@ t.test('why a message is not there', async t => {
   }
   t.match(
     (await run('why', '--topic', 'orders', '--own-id', 'nobody')).stdout,
-    /^no message of orders with the own id nobody waits\n {2}an own id finds its message only while that waits/
+    /^no message of orders with the own id nobody waits\n {2}an idempotency key finds a message only while it waits/
   )
 })
 
@@ -140,6 +140,9 @@ t.test('wrong words are explained', async t => {
       ['send', '--topic', 'orders', '--message', 'x', '--after', '5'],
       /--after: "5" is not allowed; allowed: a duration/
     ],
+    [['send', '--topic', 'orders', '--message', 'x', '--after', '41d'], /exceeds .*ringmq\.delay\.max.*40 days/, 7],
+    [['send', '--topic', 'orders', '--message', 'x', '--after', '99999999d'], /above the limit ringmq\.delay\.max/, 7],
+    [['send', '--topic', 'orders', '--message', 'x', '--after', '9999999999d'], /--after: .*ringmq\.delay\.max/],
     [['send', '--topic', 'orders', '--message', 'x', '--at', 'noon'], /--at: "noon" /],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--level', '19'],
@@ -150,7 +153,7 @@ t.test('wrong words are explained', async t => {
       /--header: "a" is not allowed; allowed: NAME=VALUE/
     ],
     [['query'], /no message named/],
-    [['query', 'order-17'], /"order-17" is no id of a delayed message.*--topic NAME --own-id order-17/],
+    [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --own-id order-17/],
     [['cancel', '--own-id', 'x'], /no topic named/],
     [['reschedule', '00000000-0-0'], /either --after DURATION or --at TIME/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]

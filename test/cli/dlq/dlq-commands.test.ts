@@ -16,7 +16,7 @@ t.test('there are none yet', async t => {
   t.match(await run(t, 'list'), { code: 0, stdout: 'no group has a topic for dead letters yet\n' })
   t.match(await run(t, 'redrive', '--topic', 'orders', '--all'), {
     code: 4,
-    stderr: /^ringmq: there are no dead letters of orders; see what there is: .*dlq list/
+    stderr: /^ringmq: there are no dead letters of orders; list them with: .*dlq list/
   })
 })
 
@@ -41,7 +41,7 @@ t.test('list, show, redrive, drop', async t => {
   t.match(await run(t, 'show', '0-0', '--topic', 'orders'), {
     code: 2,
     stderr:
-      /^ringmq: there are several kinds of dead letters of orders; say which: --topic orders --group billing, or --topic orders --group mails\n$/
+      /^ringmq: there are several dead-letter topics of orders; choose one: --topic orders --group billing, or --topic orders --group mails\n$/
   })
   t.match(await run(t, 'list', '--group', 'billing'), {
     code: 0,
@@ -67,7 +67,7 @@ t.test('list, show, redrive, drop', async t => {
   })
   t.match(await run(t, 'show', '0-9', '--group', 'billing'), {
     code: 4,
-    stderr: /^ringmq: orders\.billing\.dlq has no dead letter 0-9, or no longer\n$/
+    stderr: /^ringmq: orders\.billing\.dlq has no dead letter 0-9\n$/
   })
   t.match(await run(t, 'redrive', '0-0', '--group', 'billing'), {
     code: 0,
@@ -93,8 +93,8 @@ t.test('list, show, redrive, drop', async t => {
 
 t.test('mistakes', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp]> = [
-    [['redrive', '--topic', 'orders'], /^ringmq: say which dead letters, with ids, --key, --error, or --all\n/],
-    [['drop', '0-1', '--all', '--topic', 'orders'], /^ringmq: say which dead letters, with either --all or a choice\n/],
+    [['redrive', '--topic', 'orders'], /^ringmq: select dead letters with ids, --key, --error, or --all\n/],
+    [['drop', '0-1', '--all', '--topic', 'orders'], /^ringmq: select dead letters with either --all or a filter\n/],
     [['redrive', '--all'], /^ringmq: no topic named; use --topic NAME\n/],
     [['show', 'lamp', '--topic', 'orders'], /^ringmq: ids: /]
   ]

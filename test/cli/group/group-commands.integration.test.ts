@@ -228,8 +228,12 @@ t.test('mistakes', async t => {
     [['describe'], 2, /^ringmq: no group named; /],
     [['describe', '--group', 'replai'], 4, /^ringmq: there is no group replai; did you mean replay\?; /],
     [['delete', '--group', 'replay', '--group', 'new'], 2, /^ringmq: more than one group named; /],
-    [['reset-offsets', '--group', 'replay', '--to-latest'], 2, /^ringmq: say either --topic TOPIC or --all-topics\n/],
-    [['reset-offsets', '--group', 'replay', '--topic', 'again'], 2, /^ringmq: say where the group is to go on, /],
+    [
+      ['reset-offsets', '--group', 'replay', '--to-latest'],
+      2,
+      /^ringmq: specify either --topic TOPIC or --all-topics\n/
+    ],
+    [['reset-offsets', '--group', 'replay', '--topic', 'again'], 2, /^ringmq: specify the new offsets with /],
     [
       ['reset-offsets', '--group', 'replay', '--topic', 'again', '--to-latest', '--dry-run', '--execute'],
       2,

@@ -20,10 +20,10 @@ t.test('an operator finds what is in doubt, and decides it', async t => {
     half('bank/3')
   ])
   const [a, b, c] = [0, 1, 2].map(i => `${prefix}-0-${baseOffset + i}`) as [string, string, string]
-  t.match(await run('list'), { code: 0, stdout: /^no half message is in doubt; .*--all\n$/ })
+  t.match(await run('list'), { code: 0, stdout: /^no half message is in doubt; --all also lists .*checked\n$/ })
   t.match(await run('list', '--all', '--topic', 'orders'), {
     code: 0,
-    stdout: new RegExp(`│ ${a} │ orders │ shop +│ order 1 +│ asked in \\d+[hm].* +│ 0 +│ \\d+ B +│\n`)
+    stdout: new RegExp(`│ ${a} │ orders │ shop +│ order 1 +│ next check in \\d+[hm].* +│ 0 +│ \\d+ B +│\n`)
   })
   t.match(await run('list', '--all', '--count', '2'), {
     code: 0,
@@ -46,6 +46,6 @@ t.test('an operator finds what is in doubt, and decides it', async t => {
     stderr: new RegExp(`1 message cannot be rolled back: ${a} was delivered`)
   })
   t.match(await run('commit', `${prefix}-0-999`), { code: 7, stderr: /cannot be committed: .* is not known/ })
-  t.match(await run('commit', 'order'), { code: 2, stderr: /"order" is no id of a half message/ })
+  t.match(await run('commit', 'order'), { code: 2, stderr: /"order" is not a half message id/ })
   t.match(await run('commit'), { code: 2 })
 })

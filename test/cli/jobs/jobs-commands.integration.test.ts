@@ -130,7 +130,7 @@ t.test('a job with an own id is put once', async t => {
   t.match(await run('put', 'orders', 'y', '--own-id', 'order 17'), {
     code: 0,
     stdout: `${id}\n`,
-    stderr: `job ${id} has the own id order 17 already; no other one was put\n`
+    stderr: `job ${id} already has the idempotency key order 17; no new job was put\n`
   })
   t.match(await run('put', 'orders', 'y', '--own-id', 'order 17', '--json'), {
     code: 0,
@@ -146,14 +146,14 @@ t.test('a worker in a script keeps its job, and says what became of it', async t
   const token = ['--token', String(job.token)]
   t.match(await run('delete', id), {
     code: 7,
-    stderr: new RegExp(`1 job cannot be deleted: a worker has job ${id}, for \\d+`)
+    stderr: new RegExp(`1 job cannot be deleted: job ${id} is reserved by a worker for another \\d+`)
   })
   t.match(await run('touch', id, ...token), { code: 0, stdout: `job ${id} was touched\n` })
   t.match(await run('release', id, ...token, '--delay', '1m'), { code: 0, stdout: `job ${id} was released\n` })
   t.match(await counts('scripts'), { ready: 0, delayed: 1, reserved: 0 })
   t.match(await run('touch', id, ...token), {
     code: 7,
-    stderr: new RegExp(`job ${id} is delayed, as its time to run was over`)
+    stderr: new RegExp(`job ${id} is delayed, because its time to run expired`)
   })
 })
 
@@ -193,7 +193,7 @@ t.test('a job that nobody could read is given back', async t => {
 
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
-    [['put', 'x', 'text', '--file', 'y'], /a text excludes --file and --whole/],
+    [['put', 'x', 'text', '--file', 'y'], /a body argument cannot be combined with --file or --whole/],
     [['put', 'x', '--own-id', 'y'], /--own-id is for one job/],
     [
       ['put', 'x', 'text', '--priority', '-1'],
@@ -206,14 +206,14 @@ t.test('wrong words are explained', async t => {
       ['put', 'x', 'text', '--own-id', 'ä'.repeat(128)],
       /--own-id: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
-    [['put', '', 'text'], /"" is no name of a tube; allowed: 1 to 200 bytes/],
-    [['reserve', 'x', 'ä'.repeat(101)], /is no name of a tube/],
+    [['put', '', 'text'], /"" is not a valid tube name; allowed: 1 to 200 bytes/],
+    [['reserve', 'x', 'ä'.repeat(101)], /is not a valid tube name/],
     [['put', 'x', '--file', 'nowhere'], /cannot read nowhere/, 1],
     [['reserve', 'x', '--then', 'forget'], /--then: "forget" is not allowed; allowed: delete, bury, release, keep/],
     [['reserve', 'x', '--then', 'release', '--count', '2'], /the same job would come again/],
     [['peek', 'x', '--state', 'lost'], /--state: "lost" is not allowed; allowed: ready, delayed, reserved or buried/],
-    [['delete', 'x'], /"x" is no id of a job, such as 17/],
-    [['release', '17'], /only the worker that has a job can do that; use --token TOKEN/],
+    [['delete', 'x'], /"x" is not a job id like 17/],
+    [['release', '17'], /this needs the token of the reservation; use --token TOKEN/],
     [['touch', '17', '--token', 'x'], /--token: "x" is not allowed/],
     [['pause', 'x', 'long'], /duration: "long" is not allowed/]
   ]

@@ -84,7 +84,7 @@ t.test('what is no log is named', async t => {
   })
   t.match(await inspect(join(folder, 'checkpoint')), {
     code: 2,
-    stderr: /is no segment; its name is its first offset with 20 digits/
+    stderr: /is not a segment; a segment is named after its base offset in 20 digits/
   })
 })
 

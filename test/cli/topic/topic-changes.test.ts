@@ -43,7 +43,7 @@ t.test('settings of a topic may have units', async t => {
   })
   t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), {
     code: 7,
-    stderr: /is no duration; the units.*\n.*retention.ms is 10MB, allowed/
+    stderr: /is not a duration; the units.*\n.*retention.ms is 10MB, allowed/
   })
   t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=30'), {
     code: 0,

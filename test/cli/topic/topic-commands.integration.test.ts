@@ -115,7 +115,7 @@ t.test('create-topic asks for replicas, and says what two of them are worth', as
   })
   t.match(await run('create-topic', '--topic', 'new', '--replicas', '2'), {
     code: 0,
-    stderr: /^note: of 2 replicas both must agree/
+    stderr: /^note: with 2 replicas a majority needs both/
   })
 })
 

@@ -134,7 +134,7 @@ t.test('a deleted topic is called so, and a long id is cut in the list', async t
   ])
   t.match(
     (await run(t, 'transactions', 'describe', '--id', id)).stdout,
-    /^x{1022}-7 [\s\S]*│ \(deleted topic [0-9a-f]{8}\) │ 0 [\s\S]*holds up nobody\n$/
+    /^x{1022}-7 [\s\S]*│ \(deleted topic [0-9a-f]{8}\) │ 0 [\s\S]*holds up no consumer\n$/
   )
   for (const { end } of held) end()
   await t.resolves(Promise.all(held.map(async ({ ended }) => await ended)), 'the commit succeeds all the same')
