@@ -111,9 +111,9 @@ export const hiddenTypeOf = (bytes: Uint8Array, at: number): number =>
 export function controlTypeOf (bytes: Uint8Array, at: number): number {
   if (!isControl(bytes, at)) return -1
   // Skips the record's length, attributes, timestamp delta and offset delta.
-  let next = behindVarint(bytes, behindVarint(bytes, behindVarint(bytes, at + batchHeaderBytes) + 1))
+  let next = skipVarint(bytes, skipVarint(bytes, skipVarint(bytes, at + batchHeaderBytes) + 1))
   if (bytes[next++] !== 2 * keyBytes) return -1
-  valueStart = behindVarint(bytes, next + keyBytes)
+  valueStart = skipVarint(bytes, next + keyBytes)
   return bytes[next + 2]! << 8 | bytes[next + 3]!
 }
 
@@ -122,7 +122,7 @@ export function hiddenValueAt (bytes: Uint8Array, at: number): number {
   return hiddenTypeOf(bytes, at) === -1 ? -1 : valueStart
 }
 
-function behindVarint (bytes: Uint8Array, at: number): number {
+function skipVarint (bytes: Uint8Array, at: number): number {
   while (bytes[at++]! >= 0x80);
   return at
 }

@@ -36,7 +36,7 @@ function longVarint (bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the end of the length-prefixed field at `at`. */
-function behindBytes (bytes: Uint8Array, at: number): number {
+function skipBytes (bytes: Uint8Array, at: number): number {
   const length = varint(bytes, at)
   return next + Math.max(0, length)
 }
@@ -57,7 +57,7 @@ export class RecordParts {
     this.deltaAt = next
     varint(bytes, next)
     this.keyAt = next
-    this.headersAt = behindBytes(bytes, behindBytes(bytes, next))
+    this.headersAt = skipBytes(bytes, skipBytes(bytes, next))
     if (!(this.headersAt < this.end)) throw new RecordError('record cut short')
     return timeDelta
   }
@@ -76,7 +76,7 @@ export function frameKept (
   batch: Uint8Array,
   payload: Uint8Array,
   kept: readonly number[],
-  youngestMs: number
+  maxTimestampMs: number
 ): Uint8Array {
   const lastDelta = lastOffsetDeltaOf(batch, 0)
   const lastStart = kept.at(-2)!
@@ -104,7 +104,7 @@ export function frameKept (
   const view = new DataView(rest.buffer, 0, rest.length)
   view.setInt32(8, rest.length - batchPrefixBytes)
   view.setInt16(21, isTransactional(batch, 0) ? 0x10 : 0)
-  view.setBigInt64(35, BigInt(youngestMs))
+  view.setBigInt64(35, BigInt(maxTimestampMs))
   view.setInt32(57, kept.length / 2)
   view.setUint32(17, crc32c(rest.subarray(21)))
   return rest

@@ -16,7 +16,7 @@ import { recordBytesMin } from './record-batch.ts'
  * One record in this many is validated field by field, starting with the first. A client that encodes one record
  * wrongly nearly always encodes all of them wrongly.
  */
-const sampledOf = 64
+const sampleInterval = 64
 /** The minimum value of a record's length prefix, doubled as in the zigzag encoding. */
 const lengthMin = 2 * (recordBytesMin - 1)
 
@@ -37,11 +37,11 @@ function varint (bytes: Uint8Array, at: number): number {
 }
 
 /** Whether the fields of a record fill `bytes[at, end)` exactly. `at` is the position after the length prefix. */
-function isSound (bytes: Uint8Array, at: number, end: number, count: number): boolean {
-  at = behindVarint(bytes, at + 1)
+function isWellFormed (bytes: Uint8Array, at: number, end: number, count: number): boolean {
+  at = skipVarint(bytes, at + 1)
   const offsetDelta = bytes[at]! < 0x80 ? (bytes[at]! >>> 1) ^ -(bytes[at]! & 1) : varint(bytes, at)
   if (offsetDelta < 0 || offsetDelta >= count) return false
-  at = behindBytes(bytes, behindBytes(bytes, behindVarint(bytes, at)))
+  at = skipBytes(bytes, skipBytes(bytes, skipVarint(bytes, at)))
   // Most records have no headers.
   if (bytes[at] === 0) return at + 1 === end
   const headers = varint(bytes, at)
@@ -50,19 +50,19 @@ function isSound (bytes: Uint8Array, at: number, end: number, count: number): bo
   for (let i = 0; i < headers; i++) {
     const nameBytes = varint(bytes, at)
     if (nameBytes < 0 || next > end) return false
-    at = behindBytes(bytes, next + nameBytes)
+    at = skipBytes(bytes, next + nameBytes)
   }
   return at === end
 }
 
-function behindVarint (bytes: Uint8Array, at: number): number {
+function skipVarint (bytes: Uint8Array, at: number): number {
   if (bytes[at]! < 0x80) return at + 1
   varint(bytes, at)
   return next
 }
 
 /** Returns the end of the length-prefixed field at `at`. */
-function behindBytes (bytes: Uint8Array, at: number): number {
+function skipBytes (bytes: Uint8Array, at: number): number {
   const first = bytes[at]!
   if (first < 0x80) return at + 1 + ((first & 1) === 0 ? first >>> 1 : 0)
   const second = bytes[at + 1]!
@@ -118,7 +118,7 @@ export class RecordScan {
         if (timestamp >= 0) oldest = timestamp
         else this.hasUntimed = true
       }
-      if (i % sampledOf === 0 && !isSound(bytes, at, recordEnd, count)) return false
+      if (i % sampleInterval === 0 && !isWellFormed(bytes, at, recordEnd, count)) return false
       at = recordEnd
     }
     this.oldest = oldest

@@ -58,7 +58,7 @@ export function watchLogFile (
   const check = async (): Promise<void> => {
     let found: Stats | undefined = await stat(options.path).catch(() => undefined)
     if (keeper && found !== undefined && found.size >= options.maxBytes) {
-      await setAside(options.path)
+      await rotate(options.path)
       sweepAtMs = systemClock.monotonicMs() + settledMs
       found = undefined
     }
@@ -84,7 +84,7 @@ export function watchLogFile (
   }
 }
 
-async function setAside (path: string): Promise<void> {
+async function rotate (path: string): Promise<void> {
   const time = new Date(systemClock.wallMs()).toISOString().replaceAll(':', '-')
   await rename(path, join(dirname(path), `${stem(path)}-${time}.log`))
 }

@@ -14,8 +14,8 @@ const growth = 1.02
 /** The smallest latency that the histogram resolves. */
 const finestMs = 0.001
 /** The number of buckets, which covers latencies up to a quarter of an hour. */
-const classes = 1050
-const perThread = 2 + classes
+const buckets = 1050
+const perThread = 2 + buckets
 
 export const sharedCounts = (threads: number): SharedArrayBuffer =>
   new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * (1 + threads * perThread))
@@ -40,7 +40,7 @@ export class ThreadCounts {
     row[0]! += messages
     row[1]! += bytes
     const latency = Math.ceil(Math.log(Math.max(tookMs, finestMs) / finestMs) / Math.log(growth))
-    row[2 + Math.min(latency, classes - 1)]! += 1
+    row[2 + Math.min(latency, buckets - 1)]! += 1
   }
 }
 

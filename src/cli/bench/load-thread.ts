@@ -4,13 +4,13 @@ import { ThreadCounts } from './counts.ts'
 import type { ThreadLoad } from './load.ts'
 
 /** Describes a failed connection as plain data, because an error loses its class between threads. */
-export interface Cut {
+export interface ConnectionFailure {
   readonly address: string
   readonly code: string
 }
 
 /** @returns the connection failure, or undefined if the thread was told to stop */
-export async function runLoad (load: ThreadLoad): Promise<Cut | undefined> {
+export async function runLoad (load: ThreadLoad): Promise<ConnectionFailure | undefined> {
   try {
     await runWork(load)
     return undefined

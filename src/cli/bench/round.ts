@@ -21,7 +21,7 @@ import { Beanstalk } from './beanstalk.ts'
 import { brokersCpu } from './broker-cpu.ts'
 import { Counted, sharedCounts, stopThreads } from './counts.ts'
 import type { Load, ThreadLoad } from './load.ts'
-import type { Cut } from './load-thread.ts'
+import type { ConnectionFailure } from './load-thread.ts'
 import type { BenchOptions } from './options.ts'
 
 export interface Measured {
@@ -71,7 +71,7 @@ export async function measure (
       const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
       return await run(load, brokers, options.durationMs, onProgress, signal)
     } finally {
-      await cluster.deleteTopic(load.topic).catch((error: unknown) => tellLeft(load, error))
+      await cluster.deleteTopic(load.topic).catch((error: unknown) => warnTopicLeft(load, error))
     }
   } finally {
     cluster.close()
@@ -92,7 +92,7 @@ export async function reach (brokers: readonly HostPort[], { load: { work, timeo
   }
 }
 
-function tellLeft ({ topic, brokers }: Load, error: unknown): void {
+function warnTopicLeft ({ topic, brokers }: Load, error: unknown): void {
   if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return
   const command = commandLine(`delete-topic --topic ${topic}`, brokers.map(formatAddress))
   printNote(
@@ -168,7 +168,7 @@ async function run (
   })
 }
 
-function failureOf ({ address, code }: Cut, timeoutMs: number): CliError {
+function failureOf ({ address, code }: ConnectionFailure, timeoutMs: number): CliError {
   return code === 'TIMEOUT'
     ? new CliError(
       `the broker at ${address} did not respond within ${timeoutMs} ms during the run; ` +
@@ -194,8 +194,10 @@ async function withThreads<T> (
   const ended = new AbortController()
   const loads = Promise.all(Array.from({ length: threads }, async (_, thread) => {
     const url = new URL(`./load-thread${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
-    const cut = await offload.run(url, 'runLoad', { ...load, thread, counts } satisfies ThreadLoad) as Cut | undefined
-    if (cut !== undefined) throw failureOf(cut, timeoutMs)
+    const failure = await offload.run(url, 'runLoad', { ...load, thread, counts } satisfies ThreadLoad) as
+      ConnectionFailure |
+      undefined
+    if (failure !== undefined) throw failureOf(failure, timeoutMs)
   }))
   try {
     // The threads end only when they are told to stop, or when they fail.

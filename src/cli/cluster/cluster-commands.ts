@@ -44,7 +44,7 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   const broker = findBroker(status, name, flags)
   const label = nameOf(broker.nodeId, status.brokers)
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
-  const moves = planAdd(await presentPlaces(admin), usable(status, broker.nodeId), broker.nodeId)
+  const moves = planAdd(await currentPlacement(admin), usable(status, broker.nodeId), broker.nodeId)
   announce(
     moves,
     flags,
@@ -73,7 +73,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
   }
   const moves = feasible(
     planDrain,
-    await presentPlaces(admin),
+    await currentPlacement(admin),
     usable(status).filter(({ id }) => id !== nodeId),
     nodeId
   )
@@ -126,7 +126,7 @@ export async function movePartition (
   }
   const status = await admin.status()
   const replicas = parseBrokers(flags.to!, status, flags)
-  const { replicas: from } = findPlace(await presentPlaces(admin), topic, partition)
+  const { replicas: from } = findPlace(await currentPlacement(admin), topic, partition)
   const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, replicas }]
   announce(
     moves,
@@ -149,7 +149,7 @@ export async function transferLeader (
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
-  const { replicas, leader } = findPlace(await presentPlaces(admin), topic, partition)
+  const { replicas, leader } = findPlace(await currentPlacement(admin), topic, partition)
   if (!replicas.includes(nodeId)) {
     throw new CliError(
       `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
@@ -204,7 +204,7 @@ export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags)
   } else console.log(`the cluster works at feature level ${level}`)
 }
 
-async function presentPlaces (admin: ClusterAdmin): Promise<Placed[]> {
+async function currentPlacement (admin: ClusterAdmin): Promise<Placed[]> {
   return await admin.placed(await admin.moving())
 }
 

@@ -34,7 +34,7 @@ _ringmq () {
   case $previous in
     --topic)
       [[ $COMP_LINE =~ --broker[=\\ ]+([^\\ ]+) ]] && broker=--broker=\${BASH_REMATCH[1]}
-      COMPREPLY=($(compgen -W "$("\${COMP_WORDS[0]}" ${askTopics} $broker 2> /dev/null | ${topicNames})" -- "$current"))
+      COMPREPLY=($(compgen -W "$("\${COMP_WORDS[0]}" ${listTopics} $broker ${toTopicNames})" -- "$current"))
       return ;;
     ${valued.filter(flag => flag !== '--topic').join('|')}) return ;;
   esac
@@ -67,7 +67,7 @@ _ringmq () {
   case $flag in
     --topic)
       [[ "$words" =~ '--broker[= ]+([^ ]+)' ]] && broker=--broker=$match[1]
-      found=(\${(f)"$($words[1] ${askTopics} $broker 2> /dev/null | ${topicNames})"})
+      found=(\${(f)"$($words[1] ${listTopics} $broker ${toTopicNames})"})
       compadd -a found
       return ;;
     ${valued.filter(flag => flag !== '--topic').join('|')}) _files; return ;;
@@ -101,7 +101,7 @@ function __ringmq_at
 end
 function __ringmq_topics
   set -l words (commandline -opc)
-  $words[1] ${askTopics} (string replace -rf -- '.*--broker[= ](\\S+).*' '--broker=$1' "$words") 2> /dev/null | ${topicNames}
+  $words[1] ${listTopics} (string replace -rf -- '.*--broker[= ](\\S+).*' '--broker=$1' "$words") ${toTopicNames}
 end
 ${
   places.flatMap(({ command, words, flags }) => {
@@ -119,8 +119,8 @@ ${
 }
 
 /** A reachable cluster responds within a second, so completion waits no longer. */
-const askTopics = 'list-topics --json --timeout 1s'
-const topicNames = 'sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
+const listTopics = 'list-topics --json --timeout 1s'
+const toTopicNames = '2> /dev/null | sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
 
 const texts = (words: readonly Word[]): string => words.map(({ text }) => text).join(' ')
 const described = (words: readonly Word[]): string =>

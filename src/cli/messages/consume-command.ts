@@ -89,9 +89,9 @@ async function countHeld (cluster: Cluster, name: string, positions: readonly Re
   try {
     // Read the end offsets before the last stable offsets, so that messages that arrive in between do not look held up.
     const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
-    const stableEnds = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
+    const lastStableOffsets = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
     return positions.filter(({ partition, end }) =>
-      end === stableEnds.get(partition) && end < offsets.get(partition)!.end
+      end === lastStableOffsets.get(partition) && end < offsets.get(partition)!.end
     ).length
   } catch (error) {
     if (error instanceof RingMQError) return 0 // The messages are printed, so a failed hint is not an error.

@@ -55,15 +55,15 @@ export async function newestStarts (
 
   const starts = new Map(Array.from(ranges, ([partition, { end }]) => [partition, end]))
   for (let taken = 0; taken < count; taken++) {
-    let youngest: readonly [partition: number, timestamp: number] | undefined
+    let newest: readonly [partition: number, timestamp: number] | undefined
     for (const [partition, messages] of found) {
       const timestamp = messages.at(-1)?.timestamp
-      if (timestamp !== undefined && (youngest === undefined || timestamp > youngest[1])) {
-        youngest = [partition, timestamp]
+      if (timestamp !== undefined && (newest === undefined || timestamp > newest[1])) {
+        newest = [partition, timestamp]
       }
     }
-    if (youngest === undefined) break
-    starts.set(youngest[0], found.get(youngest[0])!.pop()!.offset)
+    if (newest === undefined) break
+    starts.set(newest[0], found.get(newest[0])!.pop()!.offset)
   }
   return starts
 }
