@@ -1,4 +1,4 @@
-/** Every key of a client's file that the original's documents name: what it changes. */
+/** Tests the effect of every key of a client's configuration file. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { once } from 'node:events'

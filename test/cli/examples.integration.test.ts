@@ -1,4 +1,7 @@
-/** Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts. */
+/**
+ * Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The
+ * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts.
+ */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { half, prepare } from '../broker/halves.ts'
@@ -36,7 +39,7 @@ async function putJob (flags = ''): Promise<string> {
   return (await run(`jobs put emails hello ${flags}`)).stdout.trim()
 }
 
-/** Stays open until the test ends, or somebody aborts it. */
+/** The transaction stays open until the test ends or an example aborts it. */
 async function openTransaction (transactionalId: string): Promise<void> {
   const { promise: sent, resolve } = Promise.withResolvers<void>()
   const { promise: ending, resolve: end } = Promise.withResolvers<void>()
@@ -54,7 +57,10 @@ async function openTransaction (transactionalId: string): Promise<void> {
 
 type Preparation = () => Promise<Readonly<Record<string, string>> | void>
 
-/** What examples need besides topics, by how they begin. Ids that nobody can know before are replaced by those that are returned. */
+/**
+ * What examples need besides topics, by how they begin. Ids that nobody can know before are replaced by those that are
+ * returned.
+ */
 const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^(create-topic|topic create) /, async () => {
     await run('delete-topic --topic demo')

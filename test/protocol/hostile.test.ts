@@ -1,4 +1,4 @@
-/** Input from outside: mutated frames end in an answerable request or a ProtocolError, and never cost more memory than they are long. */
+/** A mutated frame must decode to a request or throw a ProtocolError, with memory bounded by its length. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { frameBytes, lengthBytes, readRequest, readRequestHeader, readResponse } from '../../src/protocol/frame.ts'

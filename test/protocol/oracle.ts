@@ -1,4 +1,4 @@
-/** Holding messages against what other people's clients make of them. */
+/** Compares messages with the encodings of third-party clients. */
 import type { AnyApi } from '../../src/protocol/api.ts'
 import type { AnyField, Fields } from '../../src/protocol/schema.ts'
 import { Writer } from '../../src/protocol/writer.ts'

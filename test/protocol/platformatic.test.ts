@@ -54,7 +54,7 @@ const fetchedHead = {
   rackId: 'rack'
 }
 
-/** What the client is asked to send, and what should arrive. */
+/** The input of the client, and the request that should arrive. */
 const requests: ReadonlyArray<
   { name: ApiName, versions: readonly [number, number], ask: readonly unknown[], expect: Message }
 > = [
@@ -476,12 +476,16 @@ t.test('its produce requests', t => {
   t.end()
 })
 
-/** Where it differs from Kafka: two fields are swapped; fields are read that came with version 3; a field of version 1 is not read. */
+/**
+ * Where it differs from Kafka: two fields are swapped; fields are read that came with version 3; a field of version 1
+ * is not read.
+ */
 const wrong = new Set(['offsetForLeaderEpoch 4', 'describeConfigs 2', 'alterPartitionReassignments 1'])
 
 /**
- * It throws on error codes and texts, and opens records: those stay empty here. So do tagged fields: it takes their count for
- * a length in zigzag, and loses its place after a section that is not empty. It ends reading Metadata before the cluster's operations.
+ * It throws on error codes and texts, and opens records: those stay empty here. So do tagged fields: it takes their
+ * count for a length in zigzag, and loses its place after a section that is not empty. It ends reading Metadata before
+ * the cluster's operations.
  */
 function quiet (name: string, value: unknown, field: AnyField): unknown {
   if (field.tag !== undefined || name === 'clusterAuthorizedOperations') return undefined

@@ -1,4 +1,4 @@
-/** What is written comes back, for every message in every version, whatever its values. */
+/** Every message must survive a round trip, in every version and with any values. */
 import fc from '../properties.ts'
 import t from 'tap'
 import { Reader } from '../../src/protocol/reader.ts'

@@ -1,4 +1,4 @@
-/** Control batches: their bytes are part of the log's format, and for the leader's change of Kafka's. */
+/** The bytes of control batches are part of the log format. The leader change also follows Kafka's format. */
 import t from 'tap'
 import {
   configurationBatch,

@@ -1,4 +1,4 @@
-/** Values in a batch stand as the plain builder of records writes them. */
+/** ValueBatch must produce the same bytes as `buildBatch`. */
 import t from 'tap'
 import { buildBatch } from '../../src/record/records.ts'
 import { ValueBatch } from '../../src/record/value-batch.ts'

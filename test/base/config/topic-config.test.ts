@@ -1,4 +1,4 @@
-/** The settings of topics: which there are, and how their values are read. What Kafka says was asked of Kafka 4.3.1. */
+/** Tests the list of topic settings and the parsing of their values. The expected values come from Kafka 4.3.1. */
 import t from 'tap'
 import {
   canonicalValue,

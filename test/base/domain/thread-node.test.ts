@@ -1,4 +1,4 @@
-/** Which broker an id of a leader means. */
+/** Tests the mapping from a leader's node id to its broker. */
 import t from 'tap'
 import { brokerIdOf, leadingBroker, threadNodeId } from '../../../src/base/domain/thread-node.ts'
 

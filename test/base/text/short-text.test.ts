@@ -1,4 +1,4 @@
-/** Text comes back as any decoder reads it, however often it was seen, also where names share a place in the table. */
+/** Cached text must equal what a decoder returns, even if names share a slot of the cache. */
 import t from 'tap'
 import { readText, writeText } from '../../../src/base/text/short-text.ts'
 

@@ -1,4 +1,4 @@
-/** `ringmq bench`: its examples, what it finds out about a broker, and what it leaves behind. */
+/** Tests the examples, the measurements and the cleanup of `ringmq bench`. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { pipeline } from 'node:stream'

@@ -1,4 +1,4 @@
-/** `ringmq config`: what it says of files as people save them. */
+/** Tests the output of `ringmq config` for files as users save them. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'

@@ -1,4 +1,4 @@
-/** A broker that may have few files and connections open refuses what is new and goes on with the rest. */
+/** A broker at its limit of open files rejects new connections and keeps serving the existing ones. */
 import { EventEmitter, once } from 'node:events'
 import { connect } from 'node:net'
 import { join } from 'node:path'

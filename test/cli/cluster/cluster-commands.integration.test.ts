@@ -1,4 +1,4 @@
-/** The cluster commands before a broker whose controller is played by the test. Only a few run as processes of their own: the others take less time here. */
+/** Tests the cluster commands against a fake controller. Most cases run in-process, which is faster. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
@@ -53,7 +53,7 @@ const status = {
 
 interface Played {
   readonly run: (...args: string[]) => Promise<Output>
-  /** What the controller was asked to change. */
+  /** The changes that were requested from the controller. */
   readonly requested: AnyMessage[]
   readonly address: string
 }

@@ -52,7 +52,7 @@ t.test('the cluster commands', async t => {
   t.same([...order].sort(), [...all].sort())
   for (const line of order) {
     if (line.startsWith('cluster remove')) {
-      // Which of them is number 3 depends on who came first.
+      // The broker that gets id 3 depends on the order in which they join.
       const third = async (): Promise<{ name: string, fenced: boolean }> =>
         (await status()).brokers.find(({ nodeId }: { nodeId: number }) => nodeId === 3)
       await brokers.get((await third()).name)!.close()

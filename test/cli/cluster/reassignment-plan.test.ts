@@ -1,4 +1,4 @@
-/** Plans for brokers that come and go, against what any good plan has. */
+/** Checks the plans for adding and draining brokers against the properties of any good plan. */
 import fc from '../../properties.ts'
 import t from 'tap'
 import {
@@ -50,7 +50,7 @@ function sharedRacks ({ replicas }: Assignment, brokers: readonly PlanBroker[]):
   return racks.reduce((sum, rack, i) => sum + racks.slice(0, i).filter(other => other === rack).length, 0)
 }
 
-/** What holds for every plan. */
+/** Checks the invariants of every plan. */
 function checkMoves (
   assignments: readonly Assignment[],
   moves: readonly Move[],

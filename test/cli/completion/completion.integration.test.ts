@@ -1,4 +1,4 @@
-/** Scripts for shells, run by the shells that are there. */
+/** Runs the completion scripts in the shells that are installed. */
 import { execFile, spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -31,7 +31,7 @@ const env = {
 }
 const hasShell = (name: string): boolean => spawnSync(name, ['--version']).status === 0
 
-/** What each line can go on with. */
+/** The completions for each line. */
 const lines: ReadonlyArray<[line: string, words: readonly string[]]> = [
   ['ringmq top', ['topic']],
   ['ringmq topic de', ['delete', 'delete-records', 'describe']],

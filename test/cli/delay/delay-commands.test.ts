@@ -1,4 +1,4 @@
-/** The delay commands, before a broker whose date the test moves. */
+/** Tests the delay commands against a broker with a manual clock. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { type Output, runHere } from '../in-process.ts'

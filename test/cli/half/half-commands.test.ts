@@ -1,4 +1,4 @@
-/** The half commands, before a broker that runs. */
+/** Tests the half commands against a running broker. */
 import t from 'tap'
 import { half, prepare } from '../../broker/halves.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'

@@ -1,4 +1,4 @@
-/** The jobs commands, before a broker that runs. */
+/** Tests the jobs commands against a running broker. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { type Output, runHere } from '../in-process.ts'

@@ -1,4 +1,4 @@
-/** The ordered commands, before a broker that runs. */
+/** Tests the ordered commands against a running broker. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'

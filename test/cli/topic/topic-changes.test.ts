@@ -1,4 +1,4 @@
-/** topic add-partitions, delete-records, and the names that today's commands have in the group `topic`. */
+/** Tests `topic add-partitions`, `topic delete-records`, and the `topic` forms of the top-level commands. */
 import t from 'tap'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, readAll } from '../../broker/requests.ts'
