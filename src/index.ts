@@ -1,10 +1,10 @@
 /**
- * What programs import: a client, and an embedded broker.
+ * The entry point `ringmq`: the client and the embedded broker.
  *
- * The modules that do the work are loaded by the first call. So an old Node.js is named instead of failing at syntax that it does not know,
- * and no module here awaits while it is loaded, which lets CommonJS programs `require` this one.
+ * The first call loads the implementation. That way an old Node.js gets a clear error message rather than a syntax
+ * error. No module here uses top-level await, so CommonJS programs can `require` this one.
  */
-// The types name Buffer and others of Node.js, which TypeScript 7 does not load by itself.
+// The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import type { Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
@@ -18,11 +18,12 @@ export type { Broker, BrokerClock, BrokerHooks, BrokerOptions }
 /**
  * Starts a broker in this process.
  *
- * With `dataDir: 'memory'` it keeps everything in memory, runs on the caller's thread, and logs only warnings unless `loggingLevel` is
- * given. Any other `dataDir` is a folder that no other broker may use. A broker keeps the process alive until it is closed.
+ * With `dataDir: 'memory'` the broker keeps everything in memory, runs on the caller's thread, and logs only warnings
+ * unless `loggingLevel` is given. Any other `dataDir` is a folder that no other broker may use. A broker keeps the
+ * process alive until it is closed.
  *
- * @throws ConfigError  a setting is wrong
- * @throws Error        the port or the folder is in use, or cannot be used: the message says which and why
+ * @throws ConfigError  if a setting is invalid
+ * @throws Error        if the port or the folder is in use or cannot be used; the message says which and why
  *
  * @example
  * await using broker = await startBroker({ dataDir: 'memory', port: 0 })

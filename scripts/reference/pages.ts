@@ -1,11 +1,11 @@
-/** Writes docs/reference: what programs can import, by topic, from the types and comments of the sources. */
+/** Generates the SDK reference in docs/reference/sdk from the public types and their comments, one page per topic. */
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { type PublicType, PublicTypes } from './public-types.ts'
 import { type Link, typeSection } from './type-markdown.ts'
 
 export const folder = 'docs/reference/sdk'
-/** What programs import, and the file behind it. */
+/** The package's entry points and their source files. */
 export const modules = {
   ringmq: 'src/index.ts',
   'ringmq/client': 'src/client/index.ts',
@@ -15,7 +15,7 @@ export const modules = {
 interface Topic {
   readonly title: string
   readonly about: string
-  /** A page explains these, and behind each what it mentions, if that has no page yet. */
+  /** The types that the page documents. Each is followed by the types that it mentions and that have no page yet. */
   readonly types: readonly string[]
 }
 
@@ -106,7 +106,10 @@ export function unexportedTypes (): string[] {
   }
 }
 
-/** Returns the text of each page, by its path. @throws Error  an export has no page, or a type or method no comment */
+/**
+ * Returns the text of each page, keyed by its path.
+ * @throws Error  if an export has no page, or a type or method has no comment
+ */
 export function referencePages (): Map<string, string> {
   const types = new PublicTypes(modules)
   try {

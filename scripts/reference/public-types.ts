@@ -1,4 +1,4 @@
-/** Reads what programs can import, with its comments, from the sources: the compiler tells types and comments, this picks what belongs in a reference. */
+/** Extracts the exported types and their comments through the compiler's API, and selects what the reference shows. */
 import { resolve } from 'node:path'
 import {
   isClassDeclaration,
@@ -25,10 +25,10 @@ import {
   TypeFormatFlags
 } from 'typescript-native/sync'
 
-/** A comment, by its parts. */
+/** A doc comment, split into its text and its tags. */
 export interface Doc {
   readonly text: string
-  /** By the name of the tag, in their order: param, returns, throws, example. */
+  /** The tags in source order: param, returns, throws or example. */
   readonly tags: ReadonlyArray<readonly [name: string, text: string]>
 }
 
@@ -40,7 +40,7 @@ export interface Property {
 }
 
 export interface Call {
-  /** With the names of its parameters, such as `send(message)`. */
+  /** The call with the names of its parameters, such as `send(message)`. */
   readonly title: string
   readonly signature: string
   readonly doc: Doc
@@ -49,31 +49,31 @@ export interface Call {
 export interface PublicType {
   readonly name: string
   readonly doc: Doc
-  /** Of types that are neither classes nor lists of properties: the declaration itself. */
+  /** The source of the declaration, for types that are neither classes nor lists of properties. */
   readonly declaration: string | undefined
   readonly properties: readonly Property[]
   readonly calls: readonly Call[]
-  /** Whether `await using` closes it. */
+  /** Whether the type supports `await using`. */
   readonly isDisposable: boolean
-  /** Own interfaces of a class, which explain the members that they demand. */
+  /** The project's interfaces that a class implements. Their members are documented with the interface. */
   readonly interfaces: readonly string[]
-  /** Own types that it mentions, in their order. */
+  /** The project's types that this type mentions, in order of appearance. */
   readonly mentions: readonly string[]
 }
 
-/** Words of a signature that can be names of types. */
+/** Matches the words of a signature that may be type names. */
 export const typeNames = /(?<!['.\w])[A-Z]\w+/g
 
 export class PublicTypes {
   readonly #api = new API({ cwd: process.cwd() })
   readonly #project: Project
   readonly #checker: Checker
-  /** Of exports, and of what they mention. */
+  /** The symbols of the exports and of the types that they mention. */
   readonly #symbols = new Map<string, TypeSymbol>()
-  /** The modules that export a name. */
+  /** The modules that export each name. */
   readonly exports = new Map<string, string[]>()
 
-  /** @param modules  by the name that programs import: the file */
+  /** @param modules  maps each import specifier to its source file */
   constructor (modules: Readonly<Record<string, string>>) {
     const [project] = this.#api.createSnapshot({ openProjects: [resolve('tsconfig.build.json')] }).getProjects()
     this.#project = project!
@@ -90,7 +90,7 @@ export class PublicTypes {
     this.#api.close()
   }
 
-  /** @param name  of an export, or of what a type mentions that was described before */
+  /** @param name  an export, or a type that a previously described type mentions */
   describe (name: string): PublicType {
     const symbol = this.#symbols.get(name)
     if (symbol === undefined) throw new Error(`there is no exported type ${name}`)
@@ -99,7 +99,7 @@ export class PublicTypes {
     return isClassDeclaration(node!) ? this.#class(name, symbol, node) : this.#plainType(name, symbol)
   }
 
-  /** Its parameters and errors belong to the call, which has no name of its own. */
+  /** Describes a function. Its tags go to its single call, which gets no heading of its own. */
   #function (name: string, symbol: TypeSymbol, node: FunctionDeclaration): PublicType {
     const { text, tags } = this.#doc(symbol)
     const call = this.#call('', name, node, { text: '', tags })
@@ -115,7 +115,7 @@ export class PublicTypes {
     )
     const members = this.#members(symbol).filter(member => !demanded.has(member.name))
     const doc = this.#doc(symbol)
-    // Otherwise the comment on the constructor says who makes it.
+    // If the constructor is internal, its comment says where to get an instance.
     const maker = made === undefined || isMadeByPrograms ? [] : [this.#doc(made).text]
     return this.#described(
       name,
@@ -131,7 +131,7 @@ export class PublicTypes {
     return this.#described(name, this.#doc(symbol), { members, declaration, places: nodes })
   }
 
-  /** @param places  where the names that it mentions are known */
+  /** @param places  the nodes in whose scope the mentioned names are resolved */
   #described (name: string, doc: Doc, { members = [], calls = [], interfaces = [], declaration, places }: {
     members?: readonly TypeSymbol[]
     calls?: readonly Call[]
@@ -167,13 +167,13 @@ export class PublicTypes {
     return (symbol.flags & SymbolFlags.Alias) === 0 ? symbol : this.#checker.getAliasedSymbol(symbol)
   }
 
-  /** Its declarations in this project. */
+  /** Returns the symbol's declarations in this project. */
   #nodes (symbol: TypeSymbol): Node[] {
     return symbol.declarations.flatMap(handle => handle.resolve(this.#project) ?? []).filter(node => isOwn(node))
   }
 
   #doc (symbol: TypeSymbol): Doc {
-    // The compiler leaves the names of links as plain words.
+    // The compiler renders link tags as plain words, so their names are marked as code here.
     const links = new Set(
       this.#nodes(symbol).flatMap(node =>
         Array.from(node.getFullText().matchAll(/\{@link (\w+)\}/g), ([, name]) => name!)
@@ -189,7 +189,10 @@ export class PublicTypes {
     }
   }
 
-  /** What a program sees of a type, with what it inherits in front. Of an alias only if it comes to a list of written properties. */
+  /**
+   * Returns a type's public members, inherited ones first. An alias has members only if it resolves to a list of
+   * declared properties.
+   */
   #members (symbol: TypeSymbol): TypeSymbol[] {
     const node = this.#nodes(symbol)[0]!
     if (!isClassDeclaration(node) && !isInterfaceDeclaration(node) && !isTypeAliasDeclaration(node)) return []
@@ -243,7 +246,7 @@ export class PublicTypes {
     return [name === '[Symbol.asyncIterator]' ? { ...call, title: `for await … of ${type}` } : call]
   }
 
-  /** One without a comment is for the module itself. */
+  /** Describes a constructor. One without a comment is for the module's own use, and is left out. */
   #construction (type: string, made: TypeSymbol): Call[] {
     const doc = this.#doc(made)
     return doc.text === '' && doc.tags.length === 0
@@ -271,7 +274,7 @@ export class PublicTypes {
     }`
   }
 
-  /** As it is written, unless that asks for what a program does not see. */
+  /** Returns a type as it is written, or resolved if it uses `typeof` or an index into types that users cannot see. */
   #typeText (node: TypeNode): string {
     const text = node.getText()
     return /\btypeof\b|\w\['/.test(text)

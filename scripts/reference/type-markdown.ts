@@ -1,7 +1,7 @@
-/** A public type as a section of a page. */
+/** Renders a public type as a Markdown section. */
 import { type Call, type Doc, type Property, type PublicType, typeNames } from './public-types.ts'
 
-/** Returns where a type is explained, as seen from the page; undefined for types of others. */
+/** Returns the link to a type's section relative to the current page, or undefined for an external type. */
 export type Link = (name: string) => string | undefined
 
 export function typeSection (
@@ -41,7 +41,7 @@ function typeCell (type: string, link: Link): string {
   return target === undefined ? text : `[${text}](${target})`
 }
 
-/** Parameters, results and errors as a list, then the examples. */
+/** Renders the parameters, results and errors as a list, followed by the examples. */
 function details ({ tags }: Doc): string[] {
   const of = (wanted: string): string[] => tags.filter(([name]) => name === wanted).map(([, text]) => text)
   const lines = [
@@ -62,7 +62,7 @@ function typeLinks (text: string, link: Link, except: string): string[] {
 
 const code = (text: string): string => `\`\`\`ts\n${text}\n\`\`\``
 
-/** Error codes stand out, and pages of the documentation become links. */
+/** Formats error codes as code, and turns paths of documentation pages into links. */
 function prose (text: string): string {
   return text
     .replace(/(?<![`\w])([A-Z]{3,}(?:_[A-Z]+)+|CLOSED)(?![`\w])/g, '`$1`')

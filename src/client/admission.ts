@@ -1,9 +1,12 @@
-/** Counts the calls that wait for brokers: bounds their memory, and knows when all are done. What never ends by itself is told to. */
+/**
+ * Counts the calls in flight, to bound their memory and to let `close` wait for them. Operations that never end by
+ * themselves get a signal to stop.
+ */
 import { ClosedError } from './errors/connection-error.ts'
 import { RingMQError } from './errors/error.ts'
 
 const waitingBytesMax = 256 * 2 ** 20
-/** What a call takes besides what it sends. */
+/** The estimated memory of a call, excluding its payload. */
 const callBytes = 300
 
 export class Admission {
@@ -12,14 +15,15 @@ export class Admission {
   readonly #closing = new AbortController()
   #done: PromiseWithResolvers<void> | undefined
 
-  /** Aborted when no further calls are let in: whoever reads on and on stops. */
+  /** Aborted when no further calls are admitted. Endless read loops stop on this signal. */
   get closing (): AbortSignal {
     return this.#closing.signal
   }
 
   /**
-   * Must be followed by {@link leave} with the same bytes.
-   * @param isPart  of a call that was let in before: that is finished also after {@link close}
+   * Admits a call. It must be followed by {@link leave} with the same number of bytes.
+   * @param isPart  whether this is a step of a call that was admitted earlier, and so is admitted even after
+   *   {@link close}
    * @throws RingMQError  TOO_MANY_WAITING, CLOSED
    */
   enter (bytes: number, isPart = false): void {
@@ -41,7 +45,7 @@ export class Admission {
     if (this.#calls === 0) this.#done?.resolve()
   }
 
-  /** Refuses further calls, and resolves when the others are done. */
+  /** Rejects further calls, and resolves when the calls in flight have completed. */
   async close (): Promise<void> {
     this.#closing.abort()
     if (this.#calls > 0) await (this.#done ??= Promise.withResolvers()).promise

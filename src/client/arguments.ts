@@ -1,4 +1,4 @@
-/** What programs give to the calls of a client, and how wrong values are told. */
+/** The argument types that the client's methods share, and their validation. */
 import { suggestion } from '../base/text/nearest.ts'
 import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
@@ -10,28 +10,28 @@ export type Bytes = string | Uint8Array
 /** The value of a header. A list repeats the header, once for each element. */
 export type HeaderValue = Bytes | null | ReadonlyArray<Bytes | null>
 
-/** A message to send. Producers also take one whose `Header` is {@link HeaderValue}, with lists. */
+/** A message to send. To repeat a header, use {@link HeaderValue} as the `Header` type and pass a list. */
 export interface ProduceMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null> {
   readonly topic: string
-  /** Text, bytes or null; `JSON.stringify` makes text of an object. */
+  /** Text, bytes or null. Use `JSON.stringify` to send an object. */
   readonly value: Value | null
   /** Messages with the same key go to the same partition. */
   readonly key?: Key | null | undefined
-  /** Values by name, such as `{ source: 'web' }`. */
+  /** Header values by name, such as `{ source: 'web' }`. */
   readonly headers?: Readonly<Record<string, Header>> | undefined
-  /** The number of the partition; by default the producer chooses it. */
+  /** The partition to send to; by default the producer chooses one. */
   readonly partition?: number | undefined
-  /** The time of the message; now by default. */
+  /** The message's timestamp; the current time by default. */
   readonly timestamp?: Moment | undefined
 }
 
-/** A serialized message, whose headers may have lists. */
+/** A serialized message, whose header values may be lists. */
 export type RawMessage = ProduceMessage<Bytes, Bytes, HeaderValue>
 
 /** Milliseconds, or text such as `'90s'`, `'1h 30m'`, `'30 minutes'` or `'PT1H'`. */
 export type Duration = number | `${number}${DurationUnit}` | `${number}${string}${DurationUnit}` | `P${string}`
 
-/** The last word of a duration. */
+/** The unit at the end of a duration. */
 export type DurationUnit =
   'ms' |
   's' |
@@ -41,25 +41,31 @@ export type DurationUnit =
   'w' |
   `${'millisecond' | 'second' | 'sec' | 'minute' | 'min' | 'hour' | 'hr' | 'day' | 'week'}${'' | 's'}`
 
-/** Bytes, or text such as `'1MB'` or `'64KiB'`. */
+/** A number of bytes, or text such as `'1MB'` or `'64KiB'`. */
 export type Size = number | `${number}${string}B`
 
 /** A date, or milliseconds since 1970. */
 export type Moment = Date | number
 
-/** Options of calls that wait for an answer. */
+/** Options of calls that wait for a response. */
 export interface CallOptions {
-  /** Ends the call. A broker may still do what it was asked; consumers first finish the work under way. */
+  /**
+   * Aborts the call. A broker may still carry out a request that was already sent. Consumers first let their running
+   * handlers finish.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
 export const allowedDuration = "milliseconds, or a text such as '500ms', '90s', '15m', '2h' or '40d'"
 
-/** Each delayed message has a duration, and programs use few: parsing each would be a fifth of the cost of sending. */
+/**
+ * A cache of parsed durations. Every delayed message has a duration and programs use few distinct ones, so parsing each
+ * would waste a fifth of the cost of sending.
+ */
 const parsedDurations = new Map<string, number>()
 const parsedDurationsMax = 100
 
-/** Undefined if it is none. */
+/** Returns whole milliseconds, or undefined if the value is not a valid {@link Duration}. */
 export function durationMs (duration: Duration): number | undefined {
   if (typeof duration !== 'string') return wholeMs(parseDuration(duration))
   const known = parsedDurations.get(duration)
@@ -75,7 +81,7 @@ export function durationMs (duration: Duration): number | undefined {
 
 const wholeMs = (ms: number | undefined): number | undefined => Number.isSafeInteger(ms) ? ms : undefined
 
-/** Returns whole bytes, or undefined if the value is no {@link Size}. */
+/** Returns whole bytes, or undefined if the value is not a valid {@link Size}. */
 export function sizeBytes (size: unknown): number | undefined {
   const bytes = typeof size === 'string' ? parseSize(size) : size
   return Number.isSafeInteger(bytes) ? bytes as number : undefined
@@ -85,7 +91,7 @@ export const allowedMoment = 'a valid Date, or whole milliseconds since 1970, no
 
 const momentMsMax = 8.64e15
 
-/** Milliseconds since 1970; undefined if it is no moment. */
+/** Returns milliseconds since 1970, or undefined if the value is not a valid {@link Moment}. */
 export function momentMs (moment: Moment): number | undefined {
   const ms = moment instanceof Date ? moment.getTime() : moment
   return Number.isInteger(ms) && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
@@ -109,7 +115,7 @@ export function requireObject (name: string, value: unknown, example: string): v
   if (typeof value !== 'object' || value === null) throw invalidArgument(name, value, `an object such as ${example}`)
 }
 
-/** Undefined: all names are known. A misspelt option would have no effect. */
+/** Returns an error for the first unknown option, if any. A misspelt option would otherwise be silently ignored. */
 export function optionsProblem (options: object | undefined, names: readonly string[]): RingMQError | undefined {
   for (const name in options) {
     if (!names.includes(name)) {
@@ -119,7 +125,7 @@ export function optionsProblem (options: object | undefined, names: readonly str
   return undefined
 }
 
-/** Undefined: nothing is wrong with it. */
+/** Returns an error if the message is invalid, and undefined otherwise. */
 export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) {
@@ -150,7 +156,7 @@ export function topicProblem (topic: unknown): RingMQError | undefined {
   return typeof topic === 'string' && topic !== '' ? undefined : invalidArgument('topic', topic, 'the name of a topic')
 }
 
-/** Rejects with the signal's reason as soon as that is aborted; what was begun goes on. */
+/** Rejects with the signal's reason as soon as the signal is aborted. The operation itself keeps running. */
 export async function unlessAborted<T> (signal: AbortSignal | undefined, begin: () => Promise<T>): Promise<T> {
   if (signal === undefined) return await begin()
   signal.throwIfAborted()

@@ -1,9 +1,9 @@
-/** Calls a program's listeners, such as `onError`, so that their failures end neither the caller nor the process. */
+/** Calls a program's listeners, such as `onError`, so that their failures affect neither the caller nor the process. */
 
 /**
  * Returns a function that calls `listener` and never throws. It does not wait for an asynchronous listener.
  *
- * @param report  gets what the listener throws or rejects with; by default that is printed
+ * @param report  receives the error if the listener throws or rejects; by default the error is printed
  */
 export function guarded<Arguments extends unknown[]> (
   listener: (...values: Arguments) => unknown,

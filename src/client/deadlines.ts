@@ -1,10 +1,11 @@
 /**
- * The SDK's one policy for deadlines and outages.
+ * The SDK's single policy for deadlines and outages.
  *
- * - A call is retried with exponential back-off and jitter until the `timeoutMs` that its caller gave has passed.
- * - The first attempt always runs to its end, which the deadlines of its requests bound (connection.ts). A retry is
- *   abandoned at the deadline of the call, which then fails with the cause of the retry.
- * - A deadline that passes while the event loop is blocked first lets the process read its sockets.
+ * - A call is retried with exponential back-off and jitter until its `timeoutMs` has passed.
+ * - The first attempt always runs to completion, bounded only by its request timeouts (connection.ts). A retry is
+ *   abandoned at the call's deadline, and the call then fails with the error that caused the retry.
+ * - If a deadline passes while the event loop is blocked, the process reads its sockets before the deadline takes
+ *   effect.
  */
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
@@ -14,19 +15,21 @@ import { publishRetry } from './tracing/diagnostics.ts'
 import { RingMQError } from './errors/error.ts'
 import { sleep, startTimer } from './timers.ts'
 
-/** An election takes a fraction of a second, so the first retries come early. The limit is that of Kafka's clients. */
+/** An election takes a fraction of a second, so the first retries come early. The maximum matches Kafka's clients. */
 const retryBackOff: BackOff = { firstMs: 50, msMax: 1000 }
-/** A timer that is later than this shows that the event loop was blocked. */
+/** A timer that fires at least this late shows that the event loop was blocked. */
 const lateMsMin = 100
-/** Enough to finish a request that the blocked process could not write or read. */
+/**
+ * The longest extension of a deadline. It suffices to finish a request that a blocked process could not write or read.
+ */
 const graceMsMax = 1000
-/** A broker gets this share of the client's wait, so that its refusal arrives before the client gives up on it. */
+/** The fraction of the client's timeout that is sent to the broker, so that the broker times out first. */
 const brokerShare = 0.8
 
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): boolean => error instanceof RingMQError && error.canRetry
 
-/** The `timeoutMs` for a request whose response the client waits `waitMs` for. */
+/** Returns the `timeoutMs` field for a request whose response the client waits `waitMs` for. */
 export const brokerTimeoutMs = (waitMs: number): number => Math.ceil(waitMs * brokerShare)
 
 /**
@@ -43,8 +46,8 @@ export const hasTimeToRetry = (deadlineMs: number): boolean =>
   systemClock.monotonicMs() + retryBackOff.firstMs < deadlineMs
 
 /**
- * Calls `expire` at a time of the monotonic clock, but not before the process has read what is in its sockets.
- * @returns a function that cancels it
+ * Calls `expire` at a time on the monotonic clock, but only after the process has read the data waiting in its sockets.
+ * @returns a function that cancels the deadline
  */
 export function startDeadline (atMs: number, expire: () => void): () => void {
   const afterReading = (): void => {
@@ -59,7 +62,7 @@ export function startDeadline (atMs: number, expire: () => void): () => void {
   return () => cancel()
 }
 
-/** Settles as `step` does, or rejects with `failure` at the deadline. The step itself goes on. */
+/** Settles as `step` does, or rejects with `failure` at the deadline. The step itself keeps running. */
 export async function beforeDeadline<T> (step: Promise<T>, atMs: number, failure: unknown): Promise<T> {
   const { promise: expired, reject } = Promise.withResolvers<never>()
   const cancel = startDeadline(atMs, () => reject(failure))
@@ -76,24 +79,27 @@ export async function beforeDeadline<T> (step: Promise<T>, atMs: number, failure
  */
 export type InTime = <T>(step: Promise<T>) => Promise<T>
 
-/** An outage that a call has met before its first attempt, while it waited behind other calls. */
+/** An outage that began before a call's first attempt, while the call was queued behind others. */
 export interface Outage {
   readonly failure: unknown
-  /** Of the call, on the monotonic clock. */
+  /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number
 }
 
-/** Messages share the deadline of their batch. In an outage a batch takes new ones for this share of the timeout. */
+/**
+ * Messages share the deadline of their batch. So during an outage a batch accepts new messages only for this fraction
+ * of the timeout.
+ */
 export const fillingShare = 0.1
 
 const toItsEnd: InTime = step => step
 
-/** In an outage the first attempt is a retry as well. */
+/** Returns the deadline policy for an attempt. During an outage even the first attempt is treated as a retry. */
 export function inTimeFor (outage: Outage | undefined): InTime {
   return outage === undefined ? toItsEnd : async step => await beforeDeadline(step, outage.deadlineMs, outage.failure)
 }
 
-/** Repeats `attempt` until it succeeds, fails for good, or `timeoutMs` have passed; then its last error is thrown. */
+/** Repeats `attempt` until it succeeds. It throws the last error if that is not retriable or `timeoutMs` has passed. */
 export async function retrying<T> (
   timeoutMs: number,
   attempt: (inTime: InTime) => Promise<T>,

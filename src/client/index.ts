@@ -1,5 +1,5 @@
-/** What programs import from `ringmq/client`: the client without the embedded broker, so that it can be bundled. */
-// The types name Buffer and others of Node.js, which TypeScript 7 does not load by itself.
+/** The entry point `ringmq/client`: the client without the embedded broker, so that it can be bundled. */
+// The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import { nodeProblem } from '../base/node-version.ts'
 

@@ -2,10 +2,11 @@
  * The lifecycle that clients, consumers, producers, job queues and tasks share.
  *
  * ```
- *  running --close()--> draining --the work in flight has ended, or the timeout is over--> closed
+ *  running --close()--> draining --the work in flight has ended, or the timeout expired--> closed
  * ```
  *
- * A draining component takes no new work and finishes what it has begun. Every call of `close` waits for the same drain.
+ * A draining component accepts no new work and finishes the work in flight. Every call of `close` waits for the same
+ * drain.
  */
 import { startTimer } from './timers.ts'
 
@@ -38,12 +39,12 @@ export class Lifecycle {
     return this.#draining.signal
   }
 
-  /** Aborted when the timeout of a `close` is over, and the work in flight must be abandoned. */
+  /** Aborted when a `close` times out, and the work in flight must be abandoned. */
   get expired (): AbortSignal {
     return this.#expired.signal
   }
 
-  /** Resolves when the component is closed. @param timeoutMs  of several calls, the earliest deadline applies to all */
+  /** Resolves when the component is closed. If there are several calls, the earliest deadline applies to all. */
   async close (timeoutMs = Infinity): Promise<void> {
     if (this.#state === 'running') {
       this.#state = 'draining'

@@ -1,4 +1,4 @@
-/** Puts a client's parts together: one pool of connections and one memory of topics below all of them. */
+/** Wires up a client's components, which all share one connection pool and one metadata cache. */
 import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import { Admission } from './admission.ts'
@@ -26,7 +26,7 @@ import type { TransactionSessionOptions } from './transactions/transaction-sessi
 export interface OpenClient {
   readonly router: TopicRouter
   readonly admission: Admission
-  /** While a handler runs, `close` leaves the admission open for its calls. */
+  /** Tracks running handlers. While one runs, `close` keeps admitting calls so that the handler can use the client. */
   readonly handlers: Handlers
   readonly delayed: DelayedParts
   readonly transactions: TransactionParts
@@ -35,7 +35,7 @@ export interface OpenClient {
   readonly produceOrdered: (settings: ProducerSettings) => OrderedWriter
   /** Resolves after the stop signal, when the member has left its group. */
   readonly consume: (options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) => Promise<void>
-  /** The ways of handing messages to handlers. They are here so that the consumers' own modules stay small. */
+  /** The delivery modes. They are provided here so that the eagerly loaded consumer modules stay small. */
   readonly works: typeof works
   readonly readTopic: (options: TopicReadingOptions) => Promise<TopicReading>
 }

@@ -1,13 +1,13 @@
 /**
- * Options of programs that were written for Go-Queue's client, in camel case. One that has a counterpart here works under its old name. The others are left
- * out, with a warning that says what stands for them.
+ * Accepts the options of Go-Queue's client, in camel case, for programs that were ported from it. An option with a
+ * counterpart here works under its old name. The others are ignored, with a warning that says what replaces them.
  */
 import { warnOnce } from './warnings.ts'
 
 interface Ported {
-  /** The name here, by the old one. */
+  /** Maps an old option name to its name in this SDK. */
   readonly renamed: Readonly<Record<string, string>>
-  /** What stands for an option that there is not: the end of a sentence. */
+  /** Maps an unsupported option to the end of its warning, which says what replaces the option. */
   readonly replaced: Readonly<Record<string, string>>
 }
 
@@ -32,7 +32,7 @@ export const portedToGroup: Ported = {
   replaced: { consumerID: 'the broker gives each member of a group its id' }
 }
 
-/** Returns the options under the names that they have here. Each warning is given once in a process. */
+/** Returns the options under their names in this SDK. Each warning is emitted once per process. */
 export function portedOptions<Options extends object> (options: Options, { renamed, replaced }: Ported): Options {
   const result: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(options)) {

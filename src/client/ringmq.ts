@@ -1,4 +1,4 @@
-/** The client that programs make. It is small: what it needs is loaded by the first call. */
+/** The public client class. This module stays small, because the first call loads the implementation. */
 import { setImmediate } from 'node:timers/promises'
 import { Admin } from './admin/admin.ts'
 import type { Bytes } from './arguments.ts'
@@ -22,11 +22,11 @@ import type { SerializerOptions } from './producer/serializers.ts'
 import { type TransactionOptions, TransactionProducer } from './half/transaction-producer.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 
-/** A program needs few of them: each id is remembered by the cluster for days. */
+/** The size of each producer cache. A program needs few producers, as the cluster remembers each id for days. */
 const producersMax = 1000
 
 /**
- * A client of a cluster. It connects with its first call, and keeps the process alive until it is closed.
+ * A client of a RingMQ cluster. It connects on its first call, and keeps the process alive until it is closed.
  *
  * @example
  * await using client = new RingMQ({ brokers: ['127.0.0.1:9092'] })
@@ -35,9 +35,9 @@ const producersMax = 1000
 export class RingMQ {
   readonly #cluster: ClusterOptions
   readonly #delayedProducer = new DelayedProducer(new LazyParts(async () => (await this.#open()).delayed))
-  /** By transactional id, and those without by their settings; the oldest first. */
+  /** The cached producers, oldest first, keyed by transactional id or else by their settings. */
   readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
-  /** By their settings, the oldest first. */
+  /** The cached ordered producers, oldest first, keyed by their settings. */
   readonly #orderedProducers = new Map<string, OrderedProducer>()
   #opened: Promise<OpenClient> | undefined
   /** Resolves when all calls that have waited for the client's modules are admitted. */
@@ -50,7 +50,7 @@ export class RingMQ {
     },
     release: async () => {
       const opened = await this.#opened
-      opened?.admission.close() // after a timeout the calls are not waited for: they fail with their connections
+      opened?.admission.close() // not awaited: after a timeout, calls fail when their connections close
       opened?.router.cluster.close()
     }
   })
@@ -61,21 +61,22 @@ export class RingMQ {
   }
 
   /**
-   * Makes, changes and shows topics and consumer groups.
+   * Returns the API for managing topics and consumer groups.
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   admin (): Admin {
     return new Admin(this.#open)
   }
 
-  /** Sends messages that are delivered later. Without serializers it is the same one each time. */
+  /** Returns a producer for delayed messages. Without serializers, every call returns the same instance. */
   delayedProducer<Key = Bytes, Value = Bytes> (options?: SerializerOptions<Key, Value>): DelayedProducer<Key, Value> {
     return this.#delayedProducer.serializing(options?.serializers)
   }
 
   /**
-   * Sends messages exactly if a transaction elsewhere, such as one of a database, is committed. From now on it also says what became of late
-   * transactions of its group, until the client is closed.
+   * Creates a producer whose messages are delivered if and only if an external transaction commits, such as one in a
+   * database. Until the client is closed, the producer also serves the broker's checks for overdue transactions of its
+   * group.
    *
    * @example
    * const producer = client.transactionProducer({ group: 'shop', topics: ['orders'], listener })
@@ -86,7 +87,8 @@ export class RingMQ {
   }
 
   /**
-   * Sends messages to any topics, each for itself or several in a transaction. It is the same one each time for the same options.
+   * Returns a producer that sends messages to any topic, individually or in transactions. Calls with the same options
+   * share one producer.
    *
    * @example
    * const producer = client.producer()
@@ -114,11 +116,15 @@ export class RingMQ {
   }
 
   /**
-   * Sends messages that stay in order within their message group. It is the same one each time for the same options.
+   * Returns a producer whose messages stay in order within their message group. Calls with the same options share one
+   * producer.
    *
    * @example
    * const producer = client.orderedProducer()
-   * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
+   * await producer.sendOrderedMessages('orders', [
+   *   { messageGroup: 'anna', value: 'ordered' },
+   *   { messageGroup: 'anna', value: 'paid' }
+   * ])
    * @throws RingMQError  INVALID_ARGUMENT
    */
   orderedProducer<Key = Bytes, Value = Bytes> (
@@ -133,30 +139,36 @@ export class RingMQ {
   }
 
   /**
-   * Reads topics together with the others of its group, and does the work for each message at least once.
+   * Creates a consumer that reads topics as a member of a group, and processes each message at least once.
    *
    * @example
-   * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => { for (const { value } of messages) await sendMail(value) })
+   * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => {
+   *   for (const { value } of messages) await sendMail(value)
+   * })
    */
   consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, this.#open)
   }
 
   /**
-   * Reads a topic from where the program says, without a group.
+   * Creates a reader, which reads a topic from a position of your choice without a consumer group.
    *
-   * @example for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
+   * @example
+   * for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
   reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
     return new Reader(options, this.#runs, this.#open)
   }
 
   /**
-   * Reads topics together with the others of its group, and sends results to topics: both are committed together, so each message counts once.
+   * Creates a group consumer that commits its output messages and its offsets in one transaction, so that each input
+   * message takes effect exactly once.
    *
    * @example
    * const consumer = client.transactionalConsumer({ group: 'billing', topics: ['orders'] })
-   * await consumer.run((messages, tx) => { for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
+   * await consumer.run((messages, tx) => {
+   *   for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) })
+   * })
    */
   transactionalConsumer<Key = Buffer, Value = Buffer> (
     options: TransactionalConsumerOptions<Key, Value>
@@ -165,7 +177,8 @@ export class RingMQ {
   }
 
   /**
-   * Reads topics together with the others of its group, and tries each message that fails again, later. What fails too often is a dead letter.
+   * Creates a group consumer that retries each failed message later. A message that fails too often becomes a dead
+   * letter.
    *
    * @example
    * const consumer = client.retryingConsumer({ group: 'mails', topics: ['orders'], retry: { maxRetries: 5 } })
@@ -178,7 +191,7 @@ export class RingMQ {
   }
 
   /**
-   * The messages of a topic that a group has given up, to look at, to try again or to drop.
+   * Returns the API for listing, redriving and dropping the messages of a topic that a group has given up on.
    *
    * @example
    * const deadLetters = client.deadLetters({ group: 'mails', topic: 'orders' })
@@ -190,8 +203,9 @@ export class RingMQ {
   }
 
   /**
-   * Drains the consumers, whose running handlers can still use the client, then waits for the responses to all calls, and
-   * ends the connections. Later calls fail with the code `CLOSED`. It may be called again, and from within a handler.
+   * Closes the client. It first drains the consumers, whose running handlers can still use the client. Then it waits
+   * for all calls in flight and closes the connections. Later calls fail with the code `CLOSED`. It is safe to call it
+   * more than once, or from within a handler.
    *
    * @example process.once('SIGTERM', () => client.close({ timeout: '25s' }))
    */

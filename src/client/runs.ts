@@ -1,5 +1,6 @@
 /**
- * The calls that run a program's handlers, in one consumer or in a whole client, and what `close` does to them.
+ * Tracks the runs of one consumer or of a whole client, and drains them on `close`. A run is a call that executes the
+ * program's handlers.
  *
  * ```
  *  close() -> stop: no new message -> handlers end -> commit -> leave the group -> the client's own drain -> closed
@@ -17,8 +18,8 @@ import { warnOnce } from './warnings.ts'
 /** Options of `close`. */
 export interface CloseOptions {
   /**
-   * Longest wait for the work in flight, such as `'25s'`; no limit by default. Handlers that still run then are
-   * abandoned: their messages come again, and use up no retry.
+   * The longest wait for the work in flight, such as `'25s'`; no limit by default. Handlers that are still running then
+   * are abandoned. Their messages are redelivered without using up a retry.
    */
   readonly timeout?: Duration | undefined
 }
@@ -30,7 +31,7 @@ export interface RunSignals {
   readonly expired: AbortSignal
 }
 
-/** A run whose program asks for messages in a loop of its own. The loop may be the very code that awaits `close`. */
+/** A run in which the program pulls messages in its own loop. That loop may be the very code that awaits `close`. */
 export interface PulledRun {
   /** After a `close` without a timeout, the program has this long to ask for the next message. */
   readonly graceMs: number
@@ -43,26 +44,29 @@ export interface RunOptions {
   readonly pulled?: PulledRun | undefined
 }
 
-/** What a component needs of its client to run a program's handlers. */
+/** The part of {@link Runs} that a component needs to run a program's handlers. */
 export type Handlers = Pick<Runs, 'draining' | 'track'>
 
 interface Run {
   readonly ended: Promise<void>
   readonly pulled?: PulledRun | undefined
-  /** It ends soon after the timeout of a `close`, whatever its handlers do. */
+  /** Whether the run ends soon after `close` times out, even if its handlers keep running. */
   readonly expires: boolean
 }
 
 /** After the timeout of a `close`, a run has this long to commit its finished work and leave its group. */
 const lastRequestsMs = 500
-/** A client, unlike a consumer, is mostly closed from outside the program's loop, which may be sending right then. */
+/**
+ * The minimum grace period when a client closes. Unlike a consumer, a client is usually closed from outside the
+ * program's loop, whose body may be sending at that moment.
+ */
 const clientGraceMsMin = 2000
-/** A run that lasts this long after one of its own handlers called `close` is taken to be waiting for that call. */
+/** If a run lasts this long after one of its own handlers called `close`, it is assumed to be waiting for that call. */
 const ownHandlerMs = 500
-/** The same for a loop over messages, where a call from within cannot be told from any other. */
+/** The same limit for a loop over messages, where a `close` from inside the loop cannot be told from any other. */
 const ownLoopMs = 10_000
 
-/** The runs whose handler or callback is the caller. They nest, as when a consumer's handler runs a transaction. */
+/** The runs that the current async context belongs to. They nest, as when a consumer's handler runs a transaction. */
 const callers = new AsyncLocalStorage<readonly Run[]>()
 
 export class Runs {
@@ -73,8 +77,8 @@ export class Runs {
   #takesHandlers = true
 
   /**
-   * @param parent  closes these runs too
-   * @param after   follows when all runs have ended
+   * @param parent  the client's runs; closing the parent also closes these
+   * @param after   the steps that follow once all runs have ended
    */
   constructor (name: 'client' | 'consumer', parent?: Runs, after?: LifecycleSteps) {
     this.#name = name
@@ -106,7 +110,7 @@ export class Runs {
     return this.#callers().length > 0
   }
 
-  /** Runs a consumer until it is told to stop. @throws RingMQError  CLOSED, and what `consume` throws */
+  /** Runs a consumer until it is told to stop. @throws RingMQError  CLOSED, or the error that `consume` throws */
   async run (consume: (signals: RunSignals) => Promise<void>, { signal, pulled }: RunOptions): Promise<void> {
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
@@ -129,8 +133,8 @@ export class Runs {
   }
 
   /**
-   * Runs a handler that ends by itself, such as the work of a transaction. The client accepts calls until it has ended.
-   * @throws RingMQError  CLOSED, and what `handler` throws
+   * Runs a handler that ends by itself, such as a transaction's callback. The client accepts calls until it has ended.
+   * @throws RingMQError  CLOSED, or the error that `handler` throws
    */
   async track<T> (handler: () => Promise<T>): Promise<T> {
     const outer = this.#callers()
@@ -146,13 +150,16 @@ export class Runs {
     }
   }
 
-  /** Refuses new handlers except within running ones, and resolves when all have ended. */
+  /** Rejects new handlers, except those nested in running ones, and resolves when all have ended. */
   async finishHandlers (): Promise<void> {
     this.#takesHandlers = false
     while (this.#runs.size > 0) await this.#ended()
   }
 
-  /** Resolves when all is closed, or earlier if the drain may be waiting for the caller. Then the drain goes on. */
+  /**
+   * Resolves when everything is closed. If the drain may be waiting for the caller, it resolves earlier to avoid a
+   * deadlock, and the drain continues.
+   */
   async close (options?: CloseOptions): Promise<void> {
     const timeoutMs = timeoutOf(options)
     const own = this.#callers()
@@ -185,9 +192,11 @@ async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
   return ended.signal.aborted
 }
 
-/** `close` may be a listener itself, and then gets the name of a signal or an event in place of options. */
+/**
+ * Returns the timeout of a `close`. If `close` is used as a listener, it gets a signal name or an event as `options`.
+ */
 function timeoutOf (options: CloseOptions | undefined): number {
-  // 0 is left out, because it is the usual argument of a listener for `beforeExit`.
+  // 0 causes no warning, because it is the usual argument of a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
   if (options?.constructor !== Object) return Infinity
   const problem = optionsProblem(options, ['timeout'])

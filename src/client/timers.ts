@@ -26,7 +26,7 @@ export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
   })
 }
 
-/** Settles as `work` does, or resolves with undefined as soon as the signal is aborted. The work goes on, unobserved. */
+/** Settles as `work` does, or resolves with undefined once the signal is aborted. The work keeps running unobserved. */
 export async function untilAborted<T> (work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   const { promise: aborted, resolve } = Promise.withResolvers<undefined>()
   const end = (): void => resolve(undefined)

@@ -1,10 +1,12 @@
 /** Warns of a mistake in the program that the SDK tolerates, because earlier versions did. */
 
-/** A program may put data into the names of its fields, so the number of different warnings is limited. */
+/** The number of distinct warnings is limited, because a program may use data as field names. */
 const warningsMax = 100
 const warned = new Set<string>()
 
-/** Whether {@link warnOnce} would emit a warning with this key: building its text may cost too much for each message. */
+/**
+ * Whether {@link warnOnce} would emit a warning for this key. Callers use it to avoid building the text per message.
+ */
 export const isNewWarning = (key: string): boolean => warned.size < warningsMax && !warned.has(key)
 
 /** Emits a process warning, once for each key. */

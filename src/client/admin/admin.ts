@@ -1,4 +1,4 @@
-/** Makes, changes and shows topics and consumer groups. This is what programs use; the modules that do the work are loaded by the first call. */
+/** The public API for topics and consumer groups. The first call loads the implementation. */
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { withoutUnit } from '../../base/config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
@@ -10,62 +10,62 @@ import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { OpenClient } from '../open-client.ts'
 import { warnOnce } from '../warnings.ts'
 
-/** What `admin.createTopic` makes. */
+/** A topic to create with `admin.createTopic`. */
 export interface NewTopic {
   readonly name: string
-  /** The broker's `num_partitions` by default. */
+  /** The number of partitions; the broker's `num_partitions` by default. */
   readonly partitions?: number | undefined
-  /** Copies of each partition, each on another broker; the broker's `default_replication_factor` by default. */
+  /** The replication factor; the broker's `default_replication_factor` by default. */
   readonly replicas?: number | undefined
   /** Settings of the topic, such as `{ 'retention.ms': '7d' }`. Durations and sizes may have units. */
   readonly config?: Readonly<Record<string, string>> | undefined
 }
 
-/** A topic, as `admin.listTopics` lists it. */
+/** A topic, as returned by `admin.listTopics`. */
 export interface TopicSummary {
   readonly name: string
-  /** How many it has. */
+  /** The number of partitions. */
   readonly partitions: number
-  /** Copies of each partition. */
+  /** The replication factor. */
   readonly replicas: number
 }
 
-/** A partition, as `admin.getTopicInfo` shows it. */
+/** A partition, as returned by `admin.getTopicInfo`. */
 export interface PartitionDetails extends PartitionInfo {
-  /** The offset of its first message. */
+  /** The offset of the partition's first message. */
   readonly start: number
-  /** The offset of the next message that it gets. */
+  /** The offset that the next message will get. */
   readonly end: number
 }
 
-/** A topic, as `admin.getTopicInfo` shows it. */
+/** A topic, as returned by `admin.getTopicInfo`. */
 export interface TopicDetails extends Omit<TopicSummary, 'partitions'> {
-  /** Stays the same for the life of the topic; a new topic of the same name has another one. */
+  /** The topic's UUID. A topic that is deleted and recreated under the same name gets a new one. */
   readonly id: string
   readonly partitions: readonly PartitionDetails[]
-  /** What was set for this topic alone. */
+  /** The settings that were set on this topic. Defaults are not included. */
   readonly config: Readonly<Record<string, string>>
 }
 
-/** A consumer group, as `admin.getGroupInfo` shows it. */
+/** A consumer group, as returned by `admin.getGroupInfo`. */
 export interface GroupDetails extends Group {
-  /** Where the group goes on in each partition. */
+  /** The group's committed offset in each partition. */
   readonly offsets: readonly GroupOffset[]
 }
 
 const topicOptions = ['name', 'partitions', 'replicas', 'config'] as const satisfies ReadonlyArray<keyof NewTopic>
 
-/** Makes, changes and shows topics and consumer groups. Every failure is a `RingMQError`. */
+/** Creates, changes, describes and deletes topics, and manages consumer groups. Every failure is a `RingMQError`. */
 export class Admin {
   readonly #load: () => Promise<OpenClient>
 
-  /** Programs get theirs from `client.admin()`. @internal */
+  /** Get an instance from `client.admin()`. @internal */
   constructor (load: () => Promise<OpenClient>) {
     this.#load = load
   }
 
   /**
-   * Makes a topic, and resolves when all its partitions have leaders.
+   * Creates a topic, and resolves when all its partitions have leaders.
    *
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
@@ -88,7 +88,7 @@ export class Admin {
     })
   }
 
-  /** Returns all topics, by name, without those that brokers keep for themselves. */
+  /** Returns all topics except the internal ones, sorted by name. */
   async listTopics (): Promise<TopicSummary[]> {
     const topics = await this.#read(async ({ router: { cluster } }) => await cluster.userTopics())
     return topics.toSorted((a, b) => a.name < b.name ? -1 : 1)
@@ -100,7 +100,7 @@ export class Admin {
   }
 
   /**
-   * Returns the leaders, replicas and offsets of a topic's partitions, and its own settings.
+   * Returns the leaders, replicas and offsets of a topic's partitions, and the settings that were set on the topic.
    *
    * @example const { partitions, config } = await admin.getTopicInfo('orders')
    */
@@ -132,9 +132,9 @@ export class Admin {
   }
 
   /**
-   * Gives a topic more partitions.
+   * Adds partitions to a topic.
    *
-   * @param total  how many it has then, with those that are there
+   * @param total  the new number of partitions, including the existing ones
    *
    * @example await admin.addPartitions('orders', 6)
    */
@@ -147,7 +147,7 @@ export class Admin {
   }
 
   /**
-   * Changes some settings of a topic, all or none. Null brings back the default.
+   * Changes settings of a topic atomically. A value of null restores the default.
    *
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
@@ -164,8 +164,8 @@ export class Admin {
   }
 
   /**
-   * Deletes the messages below an offset of each partition that is named.
-   * @returns the first offset that each of them has then
+   * Deletes the messages below an offset in each of the given partitions.
+   * @returns the new start offset of each of these partitions
    * @example await client.admin().deleteRecords('orders', { 0: 1000 })
    */
   async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
@@ -179,7 +179,7 @@ export class Admin {
     })
   }
 
-  /** Returns the consumer groups of all brokers, by name. */
+  /** Returns all consumer groups of the cluster, sorted by name. */
   async listGroups (): Promise<GroupSummary[]> {
     return await this.#read(async ({ router }) =>
       await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list()
@@ -187,7 +187,7 @@ export class Admin {
   }
 
   /**
-   * Returns a group with its members and committed offsets; undefined if there is none of that name.
+   * Returns a group with its members and committed offsets, or undefined if the group does not exist.
    *
    * @example const { members, offsets } = await admin.getGroupInfo('mails') ?? {}
    */
@@ -199,7 +199,7 @@ export class Admin {
     })
   }
 
-  /** Deletes a group without members, with its offsets. */
+  /** Deletes a group and its committed offsets. The group must have no members. */
   async deleteGroup (group: string): Promise<void> {
     await this.#run(async ({ router }) => {
       await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
@@ -211,7 +211,10 @@ export class Admin {
     return await this.#run(work)
   }
 
-  /** Runs a change. Repeating it could fail although it is done, so only the search for a live broker is retried. */
+  /**
+   * Runs an operation that changes the cluster. A retry could fail although the first attempt succeeded, so only the
+   * search for a live broker is retried.
+   */
   async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client => {
       const { cluster } = client.router
@@ -220,7 +223,7 @@ export class Admin {
     })
   }
 
-  /** Runs work that changes nothing, again if a connection fails. */
+  /** Runs a read-only operation, and retries it if a connection fails. */
   async #read<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client =>
       await retrying(

@@ -1,4 +1,4 @@
-/** What the `cluster` commands ask a cluster for: how it is, where replicas are, and that they go elsewhere. */
+/** The requests behind the `cluster` commands: cluster status, replica placement and reassignments. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { levelFeature } from '../../base/versions.ts'
@@ -17,11 +17,11 @@ import { retrying } from '../deadlines.ts'
 export type ClusterStatus = ResponseToRead<typeof clusterStatus>
 export type BrokerStatus = ClusterStatus['brokers'][number]
 
-/** A partition whose replicas change. */
+/** A partition with a reassignment in progress. */
 export interface Moving {
   readonly topic: string
   readonly partition: number
-  /** As they are to be, the preferred leader first. */
+  /** The replicas after the reassignment, with the preferred leader first. */
   readonly target: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
@@ -31,11 +31,11 @@ export interface Moving {
 export interface Placed {
   readonly topic: string
   readonly partition: number
-  /** Of a topic that the brokers keep for themselves. */
+  /** Whether the partition belongs to an internal topic. */
   readonly internal: boolean
-  /** The preferred leader first; those that only leave are not among them. */
+  /** The replicas, with the preferred leader first. Replicas that a reassignment is removing are left out. */
   readonly replicas: readonly number[]
-  /** -1: none is known. */
+  /** The leader's node id, or -1 if no leader is known. */
   readonly leader: number
   readonly inSync: readonly number[]
 }
@@ -45,7 +45,7 @@ interface InTopic {
   readonly partition: number
 }
 
-/** Of one request: the controller makes all of it durable at once. */
+/** The maximum number of reassignments in one request, all of which the controller commits at once. */
 const movesAtOnce = 1000
 
 export class ClusterAdmin {
@@ -59,7 +59,7 @@ export class ClusterAdmin {
     return await this.#request(clusterStatus, 0, {})
   }
 
-  /** All partitions that are on their way. */
+  /** Returns all partitions with a reassignment in progress. */
   async moving (): Promise<Moving[]> {
     const { topics } = await this.#request(listPartitionReassignments, 0, {
       timeoutMs: this.#cluster.timeoutMs,
@@ -76,7 +76,7 @@ export class ClusterAdmin {
     )
   }
 
-  /** All partitions with the replicas that are meant; with those of `moving`, which are on their way there. */
+  /** Returns all partitions with their replicas. A partition in `moving` is listed with its target replicas. */
   async placed (moving: readonly Moving[]): Promise<Placed[]> {
     const targets = new Map(moving.map(({ topic, partition, target }) => [`${topic}/${partition}`, target]))
     return (await this.#cluster.topics(null)).flatMap(({ name, internal, partitions }) =>
@@ -92,9 +92,10 @@ export class ClusterAdmin {
   }
 
   /**
-   * Asks for these replicas, or with null for those of before.
-   * @param resizes  a partition may get more or fewer replicas than it has; else one that began to move a moment ago is refused
-   * @throws BrokerError  for the first partition that is refused; others may be on their way
+   * Reassigns partitions to the given replicas. Null in place of the replicas cancels a reassignment.
+   * @param resizes  whether the replication factor may change. If not, the controller rejects a partition whose
+   *   reassignment has just begun
+   * @throws BrokerError  for the first rejected partition; other reassignments may have started
    */
   async reassign (
     moves: ReadonlyArray<InTopic & { readonly replicas: readonly number[] | null }>,
@@ -115,7 +116,10 @@ export class ClusterAdmin {
     }
   }
 
-  /** Resolves when the partition is led by the first of its replicas. @throws BrokerError  when that one cannot lead now */
+  /**
+   * Resolves when the partition's preferred replica is its leader.
+   * @throws BrokerError  if that replica cannot lead now
+   */
   async electPreferred ({ topic, partition }: InTopic): Promise<void> {
     const response = await this.#request(electLeaders, 2, {
       electionType: 0,
@@ -125,7 +129,10 @@ export class ClusterAdmin {
     reject(response.topics, new Set([ErrorCode.ELECTION_NOT_NEEDED]))
   }
 
-  /** Begins to empty a broker, or lets it take partitions again. @returns replicas that it still holds */
+  /**
+   * Starts draining a broker, or lets it take partitions again.
+   * @returns the number of replicas that the broker still holds
+   */
   async drain (brokerId: number, drain: boolean): Promise<number> {
     return (await this.#request(drainBroker, 0, { brokerId, drain })).replicasLeft
   }
@@ -134,7 +141,10 @@ export class ClusterAdmin {
     await this.#request(unregisterBroker, 0, { brokerId })
   }
 
-  /** Raises the feature level, for good. @throws BrokerError  which names a broker that cannot work at it */
+  /**
+   * Raises the feature level, which cannot be undone.
+   * @throws BrokerError  if a broker does not support the level; the message names that broker
+   */
   async raiseLevel (level: number, validateOnly: boolean): Promise<void> {
     await this.#request(updateFeatures, 2, {
       timeoutMs: this.#cluster.timeoutMs,
@@ -143,7 +153,10 @@ export class ClusterAdmin {
     })
   }
 
-  /** Asks any broker; again while there is no controller. @throws BrokerError  for an error of the whole answer */
+  /**
+   * Sends a request to any broker, and retries while there is no controller.
+   * @throws BrokerError  if the response has a top-level error code
+   */
   async #request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
     return await retrying(this.#cluster.timeoutMs, async () => {
       const response = await (await this.#cluster.any()).request(api, version, request) as ResponseToRead<A> & {

@@ -1,6 +1,6 @@
 /**
- * What the `group` commands ask of consumer groups. Each group has a coordinator, a broker that may change at any time, and
- * the groups of one cluster may have different ones.
+ * The requests behind the `group` commands. Each consumer group has a coordinator, a broker that may change at any
+ * time, and different groups may have different coordinators.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
@@ -18,17 +18,17 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
 
-/** A consumer group, as `admin.listGroups` lists it. */
+/** A consumer group, as returned by `admin.listGroups`. */
 export interface GroupSummary {
-  /** Its name. */
+  /** The name of the group. */
   readonly id: string
-  /** `Empty` without members, `Stable` when each has its partitions, or a state in between. */
+  /** `Empty` if the group has no members, `Stable` if all members have their partitions, or a rebalance state. */
   readonly state: string
-  /** The protocol of its consumers: `classic`, or Apache Kafka's newer `consumer`. */
+  /** The group protocol: `classic`, or Apache Kafka's newer `consumer`. */
   readonly type: string
-  /** The broker that keeps its members and offsets. */
+  /** The broker that manages the group's members and offsets. */
   readonly coordinator: BrokerInfo
-  /** Undefined: the coordinator does not tell, for groups of type `consumer`. */
+  /** The number of members. It is undefined for a non-empty group of type `consumer`. */
   readonly memberCount: number | undefined
 }
 
@@ -37,31 +37,31 @@ export interface GroupMember {
   readonly id: string
   /** The `group.instance.id` of a static member. */
   readonly instanceId: string | null
-  /** What its program calls itself. */
+  /** The client id that the member's program uses. */
   readonly clientId: string
-  /** Where it is connected from. */
+  /** The host that the member connects from. */
   readonly host: string
-  /** Undefined: its clients write assignments in a form of their own. */
+  /** The member's partitions, or undefined if its client encodes assignments in a custom format. */
   readonly assignment: readonly AssignedTopic[] | undefined
 }
 
 export interface Group extends Omit<GroupSummary, 'memberCount'> {
-  /** How the members divide the partitions; empty while they have not agreed. */
+  /** The assignment strategy, or an empty string until the members have agreed on one. */
   readonly assignor: string
-  /** Undefined: the coordinator does not tell, for groups of type `consumer`. */
+  /** The members, or undefined for a group of type `consumer`. */
   readonly members: readonly GroupMember[] | undefined
 }
 
-/** Where a group goes on in a partition: the offset of the next message that it reads. */
+/** A group's committed offset in a partition, which is the offset of the next message that the group reads. */
 export interface GroupOffset {
   readonly topic: string
   readonly partition: number
   readonly offset: number
 }
 
-/** Groups that a broker is asked about at once. */
+/** The maximum number of groups in one DescribeGroups request. */
 const groupsAtOnce = 500
-/** Of a commit by somebody who is no member. */
+/** The generation id for an offset commit from outside the group. */
 const noGeneration = -1
 
 export class GroupAdmin {
@@ -71,10 +71,10 @@ export class GroupAdmin {
     this.#cluster = cluster
   }
 
-  /** The groups of all brokers, by name. */
+  /** Returns the groups of all coordinators, sorted by name. */
   async list (): Promise<GroupSummary[]> {
     return await this.#retrying(async brokers => {
-      // A group that moves meanwhile may be told by two brokers.
+      // Two brokers may both report a group whose coordinator changes during the listing.
       const found = new Map<string, GroupSummary>()
       for (const coordinator of brokers) {
         const connection = await this.#cluster.to(coordinator.id)
@@ -114,7 +114,7 @@ export class GroupAdmin {
         coordinator,
         assignor: protocolData,
         members: members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
-          // Brokers write the address as Java does.
+          // Brokers format the host as Java does, with a leading slash.
           id: memberId,
           instanceId: groupInstanceId,
           clientId,
@@ -124,12 +124,12 @@ export class GroupAdmin {
       }
     })
     if (found.state !== 'Dead') return found
-    // The request knows classic groups only: others are as good as dead to it.
+    // DescribeGroups knows only classic groups, and reports all others as Dead.
     const other = (await this.list()).find(group => group.id === id && !isClassic(group.type))
     return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
   }
 
-  /** All committed offsets, by topic and partition. */
+  /** Returns all committed offsets of a group, sorted by topic and partition. */
   async offsets (id: string): Promise<GroupOffset[]> {
     return await this.#requestCoordinator(id, async connection => {
       const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
@@ -145,7 +145,10 @@ export class GroupAdmin {
     })
   }
 
-  /** Commits offsets in place of the members. @throws BrokerError  UNKNOWN_MEMBER_ID and others, if the group has members */
+  /**
+   * Commits offsets on behalf of a group.
+   * @throws BrokerError  UNKNOWN_MEMBER_ID or a similar error if the group has members
+   */
   async commit (id: string, offsets: readonly GroupOffset[]): Promise<void> {
     const topics = byTopic(offsets, ({ partition, offset }) => ({
       index: partition,
@@ -174,7 +177,10 @@ export class GroupAdmin {
     })
   }
 
-  /** A group that has gone meanwhile counts as deleted. @throws BrokerError  NON_EMPTY_GROUP, if it has members */
+  /**
+   * Deletes a group. A group that no longer exists counts as deleted.
+   * @throws BrokerError  NON_EMPTY_GROUP if the group has members
+   */
   async delete (id: string): Promise<void> {
     await this.#requestCoordinator(id, async connection => {
       const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
@@ -192,7 +198,10 @@ export class GroupAdmin {
     })
   }
 
-  /** Repeats `attempt`, within the timeout, while coordinators move, start or cannot be reached. A cluster that does not answer at all is told at once. */
+  /**
+   * Retries `attempt` until the timeout while coordinators are moving, loading or unreachable. If no broker responds at
+   * the start, the call fails at once.
+   */
   async #retrying<T> (attempt: (brokers: readonly BrokerInfo[]) => Promise<T>): Promise<T> {
     let known: readonly BrokerInfo[] | undefined = await this.#cluster.brokers()
     return await retrying(
@@ -228,7 +237,7 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
   return counts
 }
 
-/** The answer about the one thing that was asked for. */
+/** Returns the result of a request for a single item. */
 function only<T> (responses: readonly T[]): T {
   if (responses.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
   return responses[0]!

@@ -1,4 +1,4 @@
-/** How far a group is behind in each partition: in messages, and in the time that the first unread one has waited. */
+/** Measures a group's lag in each partition, both in messages and as the age of the first unread message. */
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
@@ -10,27 +10,30 @@ import { fetchBatches } from '../cluster/wire.ts'
 export interface Position {
   readonly topic: string
   readonly partition: number
-  /** The first offset that the group has not read; null: it has committed none. */
+  /** The group's committed offset, or null if it has none. */
   readonly committed: number | null
 }
 
 export interface PartitionLag extends Position {
-  /** The first offset there is, and the high watermark. Null: nobody leads the partition now. */
+  /** The log start offset and the high watermark. Both are null while the partition has no leader. */
   readonly start: number | null
   readonly end: number | null
-  /** Offsets that are left to read; 0 if none of them has a message, as when only delayed ones follow that wait. Null: unknown. */
+  /**
+   * The number of offsets left to read, or null if unknown. It is 0 if none of these offsets holds a readable message,
+   * for example if only delayed messages that are not due yet follow.
+   */
   readonly lag: number | null
-  /** Age of the first message that is left to read, 0 if there is none. Null: unknown. */
+  /** The age of the first unread message: 0 if there is none, null if unknown. */
   readonly lagSeconds: number | null
 }
 
 export interface GroupLag {
   readonly partitions: readonly PartitionLag[]
-  /** Topics that do not exist any more, and `TOPIC/PARTITION` where only the partition does not. */
+  /** The topics that no longer exist, and `TOPIC/PARTITION` for a missing partition of an existing topic. */
   readonly gone: readonly string[]
 }
 
-/** Asks the leaders; again, within the timeout, where one has just changed. */
+/** Reads the lag from the partition leaders. After a leader change it retries until the timeout. */
 export async function readLag (cluster: Cluster, positions: readonly Position[], nowMs: number): Promise<GroupLag> {
   const byTopic = Map.groupBy(positions, ({ topic }) => topic)
   return await retrying(cluster.timeoutMs, async () => {
@@ -53,7 +56,8 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
       )
       for (const position of present) {
         const range = ranges.get(position.partition)
-        // Without a committed offset the consumer's own settings decide where it begins, unless there is nothing to read.
+        // Without a committed offset the consumer's own settings decide where it starts, so the lag is unknown unless
+        // the partition is empty.
         const next = range === undefined
           ? null
           : position.committed === null
@@ -82,14 +86,20 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }
 
-/** One batch is returned whatever its size; behind it there may be more. */
+/** Small fetch limits suffice, because the broker always returns the first batch whatever its size. */
 const limits = { maxWaitMs: 0, maxBytes: 4096, partitionMaxBytes: 4096 }
-/** Partitions that are asked for a message at the same time. */
+/** The maximum number of partitions that are fetched from concurrently. */
 const readsAtOnce = 20
-/** Markers of transactions and of new leaders, and messages that wait, can lie before the next message, but rarely fill more than one fetch. */
+/**
+ * Transaction markers, leader change markers and pending messages can precede the next readable message, but they
+ * rarely fill more than one fetch.
+ */
 const fetchesMax = 10
 
-/** Seconds since the time of the first message from `offset` on; undefined if there is none; null if nobody can tell. */
+/**
+ * Returns the age in seconds of the first message at or after `offset`: undefined if there is no such message, and null
+ * if the age cannot be determined.
+ */
 async function ageOfNext (
   cluster: Cluster,
   topic: TopicInfo,

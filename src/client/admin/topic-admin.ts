@@ -1,11 +1,11 @@
-/** What operators change of a topic that is there: it gets more partitions, and loses its oldest messages. */
+/** Operations on an existing topic: adding partitions and deleting its oldest messages. */
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 
-/** @param total  of partitions, with those that are there */
+/** @param total  the new number of partitions, including the existing ones */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
   await retrying(cluster.timeoutMs, async () => {
     const { results } = await cluster.requestSlow(createPartitions, 3, {
@@ -18,9 +18,11 @@ export async function addPartitions (cluster: Cluster, topic: string, total: num
 }
 
 /**
- * Deletes all messages below an offset, for each partition its own. What another leader was asked for in vain is asked for again: it does no harm twice.
- * @returns the first offset that each partition has then
- * @throws BrokerError  for the first partition that refuses; others may have lost their messages
+ * Deletes all messages below the given offset of each partition. The request is idempotent, so it is retried after a
+ * leader change.
+ * @returns the new log start offset of each partition
+ * @throws BrokerError  for the first partition that rejects the request; other partitions may have deleted their
+ *   messages
  */
 export async function deleteBelow (
   cluster: Cluster,

@@ -1,6 +1,6 @@
 /**
- * What the `transactions` commands ask: the coordinators which transactions there are, and the leaders of partitions how far each of them holds up
- * consumers that read only what is committed.
+ * The requests behind the `transactions` commands. Coordinators report which transactions exist, and partition leaders
+ * report how far each transaction holds back read-committed consumers.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -17,25 +17,28 @@ import type { AssignedTopic } from '../consumer/assignment.ts'
 
 export interface TransactionInfo {
   readonly id: string
-  /** As Kafka calls it: Ongoing, PrepareCommit, PrepareAbort; Empty, CompleteCommit or CompleteAbort if none is open. */
+  /**
+   * Kafka's name for the state: Ongoing, PrepareCommit or PrepareAbort while a transaction is open, and otherwise
+   * Empty, CompleteCommit or CompleteAbort.
+   */
   readonly state: string
   readonly producerId: number
   readonly producerEpoch: number
   readonly timeoutMs: number
-  /** Milliseconds since 1970; null: none is open. */
+  /** The start of the open transaction in milliseconds since 1970, or null if none is open. */
   readonly startedMs: number | null
-  /** Where the open transaction has written, or stored offsets, and is not ended yet. */
+  /** The partitions in which the open transaction has written messages or offsets and has not ended yet. */
   readonly topics: readonly AssignedTopic[]
   readonly coordinator: BrokerInfo
 }
 
-/** What an open transaction does to a partition. */
+/** A partition that an open transaction holds back. */
 export interface HeldPartition {
   readonly topic: string
   readonly partition: number
-  /** Of the transaction; null: it has written nothing there, or the leader does not tell. */
+  /** The transaction's first offset, or null if it has written nothing here or the leader does not report it. */
   readonly firstOffset: number | null
-  /** Where consumers stop that read only what is committed. Null: nobody leads the partition now. */
+  /** The last stable offset, where read-committed consumers stop. It is null while the partition has no leader. */
   readonly stableEnd: number | null
   readonly end: number | null
 }
@@ -43,7 +46,7 @@ export interface HeldPartition {
 export const openStates = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
 export const isOpen = ({ state }: Pick<TransactionInfo, 'state'>): boolean => openStates.includes(state)
 
-/** Ids that a coordinator is asked about at once. */
+/** The maximum number of transactional ids in one DescribeTransactions request. */
 const idsAtOnce = 500
 const topicIdPattern = /^[0-9a-f]{32}$/
 
@@ -54,10 +57,13 @@ export class TransactionAdmin {
     this.#cluster = cluster
   }
 
-  /** The transactional ids of all brokers, by name. @param states  none: all */
+  /**
+   * Returns the transactional ids of all coordinators, sorted by name.
+   * @param states  the states to include; an empty list means all
+   */
   async list (states: readonly string[]): Promise<TransactionInfo[]> {
     return await this.#retrying(async () => {
-      // One that moves meanwhile may be told by two brokers.
+      // Two brokers may both report an id whose coordinator changes during the listing.
       const found = new Map<string, TransactionInfo>()
       for (const coordinator of await this.#cluster.brokers()) {
         const connection = await this.#cluster.to(coordinator.id)
@@ -90,7 +96,10 @@ export class TransactionAdmin {
     })
   }
 
-  /** Brokers name a deleted topic by its id. Returns these ids: a topic that exists may have a name that looks like one. */
+  /**
+   * Returns the ids of the deleted topics in these transactions. Brokers report a deleted topic by its id in place of
+   * its name, but an existing topic may also have a name that looks like an id.
+   */
   async deletedTopics (transactions: readonly TransactionInfo[]): Promise<Set<string>> {
     const names = new Set(
       transactions.flatMap(({ topics }) => topics.map(({ topic }) => topic)).filter(name => topicIdPattern.test(name))
@@ -103,7 +112,7 @@ export class TransactionAdmin {
     return names
   }
 
-  /** Asks the leaders of all partitions that the transaction takes part in. */
+  /** Requests the offsets of all participants of the transaction from their leaders. */
   async held ({ topics, producerId }: TransactionInfo): Promise<HeldPartition[]> {
     return await this.#retrying(async () => {
       const known = new Map(
@@ -112,7 +121,7 @@ export class TransactionAdmin {
       const held: HeldPartition[] = []
       for (const { topic: name, partitions } of topics) {
         const topic = known.get(name)
-        // Consumers do not read what brokers keep for themselves.
+        // Consumers do not read internal topics.
         const led = topic === undefined || topic.internal
           ? []
           : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
@@ -149,10 +158,11 @@ export class TransactionAdmin {
   }
 
   /**
-   * Aborts the transaction that was found, by the coordinator: so all its partitions learn the same. It names the producer's identity, which a later
-   * transaction of the id does not have with producers of today.
+   * Aborts a transaction through its coordinator, so that all its partitions get the same outcome. The request carries
+   * the producer id and epoch. Current producers use a new epoch for each transaction, so the request cannot abort a
+   * later transaction of the same transactional id.
    *
-   * @returns what is left of it: partitions whose leaders do not know it yet
+   * @returns the transaction's state afterwards, with the partitions whose leaders have not learnt of the abort yet
    */
   async abort (
     { id: transactionalId, producerId, producerEpoch, timeoutMs: transactionTimeoutMs }: TransactionInfo
@@ -164,14 +174,14 @@ export class TransactionAdmin {
         producerId,
         producerEpoch
       })
-      // It is aborted, but not all partitions can be reached.
+      // CONCURRENT_TRANSACTIONS means that the abort is decided, but has not reached all partitions yet.
       if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) check(errorCode)
     })
     return await this.find(transactionalId)
   }
 
   async #retrying<T> (attempt: () => Promise<T>): Promise<T> {
-    // A cluster that does not answer at all is told at once.
+    // If no broker responds at all, fail at once without retries.
     await this.#cluster.brokers()
     return await retrying(
       this.#cluster.timeoutMs,

@@ -1,4 +1,4 @@
-/** Nests a flat list of partitions by topic, as Kafka's requests have them. */
+/** Groups a flat list of partitions by topic, as Kafka's requests require. */
 import type { NextOffset } from '../consumer/consumed-message.ts'
 
 export function byTopic<Item extends { readonly topic: string }, Partition> (
@@ -11,7 +11,7 @@ export function byTopic<Item extends { readonly topic: string }, Partition> (
   }))
 }
 
-/** A partition of an OffsetCommit or TxnOffsetCommit request. */
+/** Builds a partition entry of an OffsetCommit or TxnOffsetCommit request. */
 export const committedPartition = ({ partition, offset, metadata = '' }: NextOffset) => ({
   index: partition,
   committedOffset: offset,

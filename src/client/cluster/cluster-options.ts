@@ -1,4 +1,4 @@
-/** How programs say which cluster they mean, and how long they wait for it. */
+/** The client's options for reaching a cluster, and their validation. */
 import { type HostPort, parseAddress } from '../../base/address.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
@@ -7,17 +7,23 @@ import { portedOptions, portedToClient } from '../ported-options.ts'
 
 /** Options of `new RingMQ()`. */
 export interface RingMQOptions {
-  /** `HOST:PORT` of some brokers of the cluster, as a list or with commas between them: the client finds the others by itself. Without a port it is 9092. */
+  /**
+   * The bootstrap brokers as `HOST:PORT`, in a list or separated by commas. The client discovers the other brokers by
+   * itself. The default port is 9092.
+   */
   readonly brokers: string | readonly string[]
-  /** How long a call waits and tries again before it fails: milliseconds, or text such as `'2m'`; 30 s by default. */
+  /** How long a call may wait and retry before it fails: milliseconds, or text such as `'2m'`; 30 s by default. */
   readonly timeoutMs?: Duration | undefined
-  /** Names this program in its requests, in the members of its groups and in its spans; `ringmq` by default. */
+  /** Identifies this program in requests, group member lists and tracing spans; `ringmq` by default. */
   readonly clientId?: string | undefined
 }
 
 const defaultPort = 9092
 const defaultTimeoutMs = 30_000
-/** Of one answer: a broker that says nothing for so long may hang, while others lead its partitions. */
+/**
+ * The longest wait for one response. A broker that is silent for longer may be frozen, and other brokers may have taken
+ * over its partitions.
+ */
 const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const clientIdBytesMax = 255
@@ -52,8 +58,9 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
 }
 
 /**
- * Programs often take the text from an environment variable, also as one element of a list.
- * A text with credentials is refused whole: split at a comma in its password, it could not be masked.
+ * Splits a comma-separated list, which often comes from an environment variable, even as one element of an array. Text
+ * with credentials is not split, and is rejected as a whole: a password split at a comma could not be masked in the
+ * error message.
  */
 const addressesIn = (text: unknown): unknown[] =>
   typeof text === 'string' && !text.includes('@')

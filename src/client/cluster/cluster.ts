@@ -1,4 +1,4 @@
-/** What a cluster holds and who leads what, and the connections to its brokers. */
+/** Cluster metadata, topic requests, and the pool of connections to the brokers. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -18,15 +18,15 @@ import { type Isolation, isolationLevels } from './isolation.ts'
 export interface PartitionInfo {
   /** The number of the partition, from 0. */
   readonly index: number
-  /** The id of the broker that leads it; -1: none. */
+  /** The id of the leader, or -1 if the partition has none. */
   readonly leader: number
-  /** Grows with each new leader. */
+  /** The leader epoch, which increases with each new leader. */
   readonly leaderEpoch: number
-  /** The ids of the brokers that have a copy. */
+  /** The ids of the brokers that hold a replica. */
   readonly replicas: readonly number[]
-  /** Those whose copy has all acknowledged messages. */
+  /** The ids of the in-sync replicas, which have all acknowledged messages. */
   readonly inSync: readonly number[]
-  /** Those that cannot be reached. */
+  /** The ids of the replicas that are unreachable. */
   readonly offline: readonly number[]
 }
 export interface TopicInfo {
@@ -35,7 +35,7 @@ export interface TopicInfo {
   readonly internal: boolean
   readonly partitions: readonly PartitionInfo[]
 }
-/** A broker, and where clients reach it. */
+/** A broker and the address at which clients reach it. */
 export interface BrokerInfo extends HostPort {
   readonly id: number
 }
@@ -50,20 +50,20 @@ export interface ProducerIdentity {
 
 export interface ClusterOptions {
   readonly brokers: readonly HostPort[]
-  /** Longest time for a call, with all that is tried again. */
+  /** The time limit for a call, including all retries. */
   readonly timeoutMs: number
-  /** Longest wait for one answer: then the broker may hang, and another is asked. `timeoutMs` by default. */
+  /** The longest wait for one response, after which the client tries another broker; `timeoutMs` by default. */
   readonly responseTimeoutMs?: number
-  /** Names the program in each request. */
+  /** The client id that is sent with each request. */
   readonly clientId?: string | undefined
 }
 
-/** Most topics an answer of this client's is asked for at once; a list of all comes in one answer whatever its length. */
+/** The maximum number of partitions in one ListOffsets request. */
 const offsetsAtOnce = 1000
 
-/** Of DescribeConfigs. */
+/** The resource type of a topic in config requests. */
 const topicResource = 2
-/** Kafka's default of max.message.bytes, for a broker that does not tell. */
+/** Kafka's default for max.message.bytes, used if the broker does not report the setting. */
 const defaultMessageBytesMax = 1048588
 
 export class Cluster {
@@ -72,9 +72,9 @@ export class Cluster {
   readonly clientId: string
   readonly #bootstrap: readonly HostPort[]
   #nodes = new Map<number, HostPort>()
-  /** One for each address. */
+  /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
-  /** Those of one caller each. */
+  /** The dedicated connections, each of which has a single user. */
   #apart: Connection[] = []
   readonly #closed = new AbortController()
 
@@ -90,12 +90,15 @@ export class Cluster {
     return this.#closed.signal
   }
 
-  /** The first broker that the program has named. */
+  /** The first bootstrap broker. */
   get address (): HostPort {
     return this.#bootstrap[0]!
   }
 
-  /** The same cluster, by connections of its own. @param responseTimeoutMsMax  they do not wait longer for an answer */
+  /**
+   * Returns a client for the same cluster with a separate connection pool.
+   * @param responseTimeoutMsMax  an upper bound for the new client's response timeout
+   */
   apart (responseTimeoutMsMax = Infinity): Cluster {
     const { timeoutMs, clientId } = this
     const brokers = [...this.#bootstrap, ...this.#nodes.values()]
@@ -107,10 +110,13 @@ export class Cluster {
     })
   }
 
-  /** Returns an open connection to any broker, or opens one. @throws ConnectionError  no broker can be reached; the error is that of the first */
+  /**
+   * Returns an open connection to any broker, or opens one.
+   * @throws ConnectionError  the error of the first broker tried, if no broker is reachable
+   */
   async any (): Promise<Connection> {
     const open = [...this.#connections.values()].filter(({ isOpen }) => isOpen).map(({ address }) => address)
-    // A broker that hangs takes connections all the same: where one broke is the last place to go to.
+    // A frozen broker still accepts connections, so addresses whose last connection broke are tried last.
     const [broken, others] = [true, false].map(wanted =>
       [...this.#bootstrap, ...this.#nodes.values()].filter(address => this.#isBroken(address) === wanted)
     ) as [HostPort[], HostPort[]]
@@ -126,15 +132,15 @@ export class Cluster {
     throw failure
   }
 
-  /** The connection to a broker by its node id, as of the last metadata. @throws ConnectionError */
+  /** Returns the shared connection to a broker, at its address in the latest metadata. @throws ConnectionError */
   async to (node: number): Promise<Connection> {
     const { address, namedAs } = this.#addressOf(node)
     return await this.#connect(address, namedAs)
   }
 
   /**
-   * Opens a connection to a broker for the caller alone, as {@link to}: what the broker answers late holds up nobody else.
-   * @param responseTimeoutMs  0: it may answer at any time
+   * Opens a dedicated connection to a broker, so that slow responses do not block the requests of other callers.
+   * @param responseTimeoutMs  0 means no limit
    */
   async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs): Promise<Connection> {
     this.closed.throwIfAborted()
@@ -143,10 +149,10 @@ export class Cluster {
   }
 
   /**
-   * Sends a request that a broker may work on for the whole `timeoutMs`, such as one that creates many partitions.
-   * It gets a connection of its own, because it would hold up the responses to all requests behind it.
+   * Sends a request that a broker may work on for the whole `timeoutMs`, such as one that creates many partitions. It
+   * gets a dedicated connection, because it would hold up the responses to all requests behind it.
    *
-   * @param node  the broker to ask; any by default
+   * @param node  the broker to send to; any broker by default
    */
   async requestSlow<A extends AnyApi> (
     api: A,
@@ -170,7 +176,7 @@ export class Cluster {
     return await connection.opened()
   }
 
-  /** `namedAs`: undefined if the user gave the address. */
+  /** Returns a broker's address. `namedAs` is its node id for error messages, unless it is a bootstrap address. */
   #addressOf (node: number): { address: HostPort, namedAs: number | undefined } {
     const address = this.#nodes.get(node)
     if (address === undefined) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
@@ -189,7 +195,8 @@ export class Cluster {
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs, clientId } = this
       connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
-      // `any` prefers the oldest connection: a new one to a frozen broker looks as good as any other.
+      // Move the entry to the end. `any` prefers the oldest connection, because a new connection to a frozen broker
+      // looks healthy.
       this.#connections.delete(name)
       this.#connections.set(name, connection)
     }
@@ -209,28 +216,34 @@ export class Cluster {
     return response
   }
 
-  /** All brokers that are up. */
+  /** Returns all live brokers. */
   async brokers (): Promise<BrokerInfo[]> {
     return (await this.#metadata([])).brokers.map(({ nodeId, host, port }) => ({ id: nodeId, host, port }))
   }
 
-  /** All topics, or those named. @throws BrokerError for one that is not there, unless `create` lets the broker make it */
+  /**
+   * Returns the named topics, or all topics for null.
+   * @throws BrokerError  if a topic does not exist, unless `create` lets the broker create it
+   */
   async topics (names: readonly string[] | null, create = false): Promise<TopicInfo[]> {
     return (await this.#metadata(names, create)).topics.map(topicInfo)
   }
 
-  /** All topics but the internal ones. */
+  /** Returns all topics except the internal ones. */
   async userTopics (): Promise<TopicInfo[]> {
     return (await this.topics(null)).filter(({ internal }) => !internal)
   }
 
-  /** Those of the named topics that exist. @param connection  to the broker whose view counts; any by default */
+  /**
+   * Returns those of the named topics that exist.
+   * @param connection  selects the broker whose metadata is used; any broker by default
+   */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
     return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode))
       .map(topicInfo)
   }
 
-  /** One topic with a leader for each partition; waits, within the timeout, for one that was created just now. */
+  /** Returns a topic once all its partitions have leaders. It waits until the timeout for a newly created topic. */
   async topic (name: string, create = false): Promise<TopicInfo> {
     return retrying(
       this.timeoutMs,
@@ -266,7 +279,7 @@ export class Cluster {
     for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
-  /** The settings that were made for this topic alone. */
+  /** Returns the settings that were set on this topic, without the defaults. */
   async topicSettings (name: string): Promise<Array<{ name: string, value: string }>> {
     const topicSource = 1
     const response = await (await this.any()).request(describeConfigs, 4, {
@@ -281,7 +294,7 @@ export class Cluster {
     })
   }
 
-  /** Changes some settings of a topic, all or none. A value of null brings back the default. */
+  /** Changes settings of a topic atomically. A value of null restores the default. */
   async alterTopicSettings (
     topic: string,
     changes: ReadonlyArray<{ name: string, value: string | null }>
@@ -297,7 +310,7 @@ export class Cluster {
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 
-  /** Largest record batch that a topic takes. */
+  /** Returns the size of the largest record batch that a topic accepts. */
   async messageBytesMax (name: string): Promise<number> {
     const configurationKeys = ['max.message.bytes']
     const response = await (await this.any()).request(describeConfigs, 4, {
@@ -306,7 +319,10 @@ export class Cluster {
     return Number(response.results[0]?.configs[0]?.value ?? defaultMessageBytesMax)
   }
 
-  /** One topic, and the offsets of the partitions that `choose` returns. If a leader has just changed, asks again within the timeout. */
+  /**
+   * Returns a topic and the offsets of the partitions that `choose` selects. After a leader change it retries until the
+   * timeout.
+   */
   async topicWithOffsets (
     name: string,
     choose: (topic: TopicInfo) => readonly number[],
@@ -318,7 +334,10 @@ export class Cluster {
     }, error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
   }
 
-  /** First offset and end (exclusive) of each asked partition: with `read-committed` the first offset of what is still open. */
+  /**
+   * Returns the start offset and the exclusive end offset of each partition. With `read-committed` the end is the last
+   * stable offset.
+   */
   async offsets (
     topic: TopicInfo,
     partitions: readonly number[],
@@ -332,8 +351,8 @@ export class Cluster {
   }
 
   /**
-   * The offset of each partition's first record from `timestamp` (milliseconds since 1970) or later, -1 where there is none.
-   * @param timestamp  or -1 for the end, exclusive; -2 for the first offset
+   * Returns the offset of each partition's first record at or after `timestamp`, or -1 if there is no such record.
+   * @param timestamp  milliseconds since 1970, or -1 for the end offset, or -2 for the start offset
    */
   async offsetsAt (
     topic: TopicInfo,
@@ -367,14 +386,14 @@ export class Cluster {
     })
   }
 
-  /** Closes all connections at once. Waiting requests fail with a {@link ClosedError}. */
+  /** Closes all connections at once. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
     for (const connection of [...this.#connections.values(), ...this.#apart]) connection.close()
   }
 }
 
-/** Errors of a topic that is not there, or cannot be by its name. */
+/** The error codes for a topic that does not exist or whose name is invalid. */
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
 
 function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
@@ -397,5 +416,5 @@ function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): T
   }
 }
 
-/** As other tools write a UUID. */
+/** Formats a UUID in the standard form with dashes. */
 const dashed = (uuid: string): string => uuid.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')

@@ -1,9 +1,9 @@
 /**
- * One connection to a broker. The broker answers requests in the order in which they were sent.
+ * One connection to a broker. The broker responds to requests in the order in which they were sent.
  *
- * Two limits apply, and one timer watches both. What the client writes extends neither.
- * - A broker that sends nothing for `silenceMs` while a response is due may be frozen: the connection breaks.
- * - A request fails when its own `timeoutMs` have passed, unless its response is arriving. The connection stays.
+ * Two time limits apply, and one timer watches both. Writes by the client extend neither.
+ * - A broker that sends nothing for `silenceMs` while a response is due may be frozen, so the connection is closed.
+ * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
  */
 import { connect, type Socket } from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
@@ -16,21 +16,21 @@ import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { startDeadline } from '../deadlines.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
 
-/** No broker sends larger answers. The first bytes of an HTTP answer, read as a length, are above this limit. */
+/** No broker sends a larger response. The first bytes of an HTTP response, read as a length, exceed this limit. */
 const responseBytesMax = 2 ** 30
-/** Enough to list all replicas of a large cluster's partitions. */
+/** The maximum number of array elements in a response. It suffices for all replicas of a large cluster. */
 const responseElementsMax = 2 ** 24
 const writerBytes = 1024
-/** Probes keep an idle connection in the tables of firewalls and NATs, and find a peer that has gone. */
+/** TCP keep-alive probes keep an idle connection in the tables of firewalls and NATs, and detect a dead peer. */
 const keepAliveMs = 60_000
 export const defaultClientId = 'ringmq'
 
 export interface ConnectionOptions {
-  /** Longest silence while it connects and while a response is due; 0: no limit. */
+  /** The longest time that the broker may be silent while connecting or while a response is due; 0 means no limit. */
   readonly silenceMs: number
-  /** Longest wait for the response to one request; by default only `silenceMs` limits it. */
+  /** The longest wait for the response to one request; by default only `silenceMs` limits it. */
   readonly timeoutMs?: number | undefined
-  /** The broker that the address belongs to, where another broker named it. */
+  /** The broker's node id, if the address came from cluster metadata. */
   readonly node?: number | undefined
   readonly clientId?: string | undefined
 }
@@ -40,7 +40,7 @@ interface Waiting {
   readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: unknown }
   readonly resolve: (response: any) => void
   readonly reject: (error: Error) => void
-  /** Infinity once it has expired: the entry stays, because its response may still come. */
+  /** Infinity once the request has timed out. The entry stays in the queue, because its response may still arrive. */
   deadlineMs: number
 }
 
@@ -52,16 +52,16 @@ export class Connection {
   readonly #timeoutMs: number
   readonly #socket: Socket
   #writer = new Writer(writerBytes)
-  /** Oldest request first. Callers bound the number: each waits for its answer before it sends the next request. */
+  /** The requests in flight, oldest first. Callers bound their number by waiting for responses before sending more. */
   readonly #waiting: Waiting[] = []
   #correlationId = 0
-  /** The beginning of an answer, in the pieces it came in. */
+  /** The chunks of a partially received response. */
   #pieces: Buffer[] = []
   #pieceBytes = 0
   #failure: Error | undefined
-  /** Requests without a response that the operating system has not taken yet. */
+  /** The number of one-way requests that have not been handed to the operating system yet. */
   #unwritten = 0
-  /** When the broker last showed life, or when the client began to wait for it. */
+  /** When the client last heard from the broker, or began to wait for it. */
   #silentSinceMs = systemClock.monotonicMs()
   #checkAtMs = Infinity
   #cancelCheck: (() => void) | undefined
@@ -75,7 +75,7 @@ export class Connection {
     this.#clientId = clientId ?? defaultClientId
     this.#silenceMs = silenceMs === 0 ? Infinity : silenceMs
     this.#timeoutMs = timeoutMs
-    this.#opened.promise.catch(() => {}) // whoever asks for it hears of it
+    this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#socket = connect({ host: address.host, port: address.port, noDelay: true })
       .setKeepAlive(true, keepAliveMs)
       .on('connect', () => {
@@ -89,7 +89,7 @@ export class Connection {
     this.#checkAt(this.#silentSinceMs + this.#silenceMs)
   }
 
-  /** Resolves when the broker has taken the connection. @throws ConnectionError */
+  /** Resolves when the broker has accepted the connection. @throws ConnectionError */
   opened (): Promise<this> {
     return this.#opened.promise
   }
@@ -99,8 +99,8 @@ export class Connection {
   }
 
   /**
-   * @param version  one that the broker offers: it ends the connection at any other
-   * @throws RangeError  the request does not fit into the protocol; nothing was sent
+   * @param version  must be supported by the broker, which otherwise closes the connection
+   * @throws RangeError  the request cannot be encoded; nothing was sent
    */
   async request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
     return await new Promise((resolve, reject) => {
@@ -117,7 +117,10 @@ export class Connection {
     })
   }
 
-  /** Sends a request that has no answer. Resolves when the operating system has copied it, so the caller can reuse its buffers. */
+  /**
+   * Sends a request that gets no response. It resolves when the operating system has copied the request, so the caller
+   * can then reuse its buffers.
+   */
   async tell<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure)
@@ -150,7 +153,10 @@ export class Connection {
     return nowMs + this.#timeoutMs
   }
 
-  /** Responses do not cancel the timer, so a busy connection sets one every few seconds and not one for each request. */
+  /**
+   * Schedules a timeout check. Responses do not cancel the timer, so a busy connection sets one every few seconds
+   * rather than one per request.
+   */
   #checkAt (atMs: number): void {
     if (atMs >= this.#checkAtMs) return
     this.#cancelCheck?.()
@@ -158,7 +164,9 @@ export class Connection {
     this.#cancelCheck = startDeadline(atMs, () => this.#check(atMs))
   }
 
-  /** Judges as of `atMs`. A later limit gets a timer of its own, which notices if the event loop was blocked. */
+  /**
+   * Enforces the limits that had expired by `atMs`. A later limit gets a new timer, which detects a blocked event loop.
+   */
   #check (atMs: number): void {
     this.#checkAtMs = Infinity
     if (!this.#isWaiting) return
@@ -187,7 +195,7 @@ export class Connection {
     try {
       writeRequest(this.#writer, api, version, { correlationId, clientId: this.#clientId }, request)
     } catch (error) {
-      this.#writer = new Writer(writerBytes) // the other one holds half a request
+      this.#writer = new Writer(writerBytes) // the old writer holds a partial request
       throw error
     }
     const parts = this.#writer.finish()
@@ -204,7 +212,8 @@ export class Connection {
     while (this.#failure === undefined) {
       const frameBytes = this.#frameBytes()
       if (this.#pieceBytes < frameBytes) return
-      // An answer that arrived in several pieces is copied once, into one buffer. Its byte strings are views of that buffer.
+      // A response that arrived in several chunks is copied once, into one buffer. Its byte strings are views of that
+      // buffer.
       const bytes = this.#joined()
       const waiting = this.#waiting.shift()
       try {
@@ -223,7 +232,10 @@ export class Connection {
     }
   }
 
-  /** Returns the size of the next answer including its length field, or the size of that field while it is incomplete. */
+  /**
+   * Returns the size of the next response including its length field, or the size of that field while the field is
+   * incomplete.
+   */
   #frameBytes (): number {
     if (this.#pieceBytes < lengthBytes) return lengthBytes
     if (this.#pieces[0]!.length < lengthBytes) this.#joined()

@@ -1,4 +1,4 @@
-/** Asks the broker that coordinates a group or a transactional id. It may change at any time. */
+/** Sends requests to the coordinator of a group or a transactional id. The coordinator may change at any time. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { findCoordinator } from '../../protocol/apis/find-coordinator.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -8,11 +8,11 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { shown } from '../errors/error.ts'
 
-/** Of FindCoordinator. */
+/** The key types of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 } as const
 const keyNames = { group: 'group', transaction: 'transactional id' } as const
 
-/** Finds the coordinator; once, without trying again. */
+/** Looks up the coordinator once, without retries. */
 export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTypes, key: string): Promise<BrokerInfo> {
   const [found] =
     (await (await cluster.any()).request(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
@@ -30,7 +30,7 @@ export class Coordinator {
   readonly #cluster: Cluster
   readonly #kind: keyof typeof keyTypes
   readonly #key: string
-  /** As last heard. */
+  /** The cached result of the last lookup. */
   #known: Promise<BrokerInfo> | undefined
 
   constructor (cluster: Cluster, kind: keyof typeof keyTypes, key: string) {
@@ -40,8 +40,9 @@ export class Coordinator {
   }
 
   /**
-   * Asks the coordinator; if it has moved or cannot be reached, whoever coordinates then, within the timeout. What is asked must bear to be done twice.
-   * @param request  throws for an error in the answer
+   * Sends a request to the coordinator. If the coordinator has moved or is unreachable, the request is retried at the
+   * current one until the timeout, so it must be idempotent.
+   * @param request  must throw if the response has an error code
    */
   async request<T> (
     request: (connection: Connection, coordinator: BrokerInfo) => Promise<T>,
@@ -55,7 +56,7 @@ export class Coordinator {
         const connection = await inTime(this.#cluster.to(coordinator.id))
         return await inTime(request(connection, coordinator))
       } catch (error) {
-        // A search that was refused is not remembered either: the cluster may have such coordinators later.
+        // A failed lookup is not cached either, because the cluster may have such a coordinator later.
         if (this.#known === known && (coordinator === undefined || isMove(error))) this.#known = undefined
         throw error
       }
@@ -64,7 +65,7 @@ export class Coordinator {
 
   async #find (): Promise<BrokerInfo> {
     const coordinator = await coordinatorOf(this.#cluster, this.#kind, this.#key)
-    await this.#cluster.brokers() // it may have joined since these were asked for
+    await this.#cluster.brokers() // the coordinator may be missing from the cached broker list
     return coordinator
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Requests that Kafka does not have. ApiVersions does not tell of them, as some clients fail at keys that they do not know, and a broker that
- * does not know one ends the connection: as it does when it stops. So only then is it asked what it is.
+ * Sends the requests that RingMQ adds to the Kafka protocol. ApiVersions does not list them, because some clients fail
+ * on unknown API keys. A broker closes the connection when it gets an unknown request, but also when it shuts down. So
+ * the client checks the broker's features only after a connection was closed.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -15,7 +16,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 
 const versionsMsMax = 5000
 
-/** What APIs of ours are for, and the feature level of the first brokers that have them. */
+/** A RingMQ feature, and the feature level that introduced its APIs. */
 export interface OwnFeature {
   readonly name: string
   readonly level: number
@@ -24,7 +25,7 @@ export interface OwnFeature {
 const delayedMessages: OwnFeature = { name: 'delayed messages', level: pendingLevel }
 export const orderedMessages: OwnFeature = { name: 'ordered messages', level: slotsLevel }
 
-/** Asks by one of these APIs. @throws BrokerError  UNSUPPORTED_VERSION, if the broker does not know it */
+/** Sends an extension request. @throws BrokerError  UNSUPPORTED_VERSION if the broker does not know the API */
 export async function requestExtension<A extends AnyApi> (
   connection: Connection,
   api: A,
@@ -44,7 +45,7 @@ export async function requestExtension<A extends AnyApi> (
   }
 }
 
-/** Whether the broker there has the feature; true also for one that does not answer. */
+/** Whether the broker at this address may have the feature. An unreachable broker is assumed to have it. */
 async function mayKnow (address: HostPort, { level }: OwnFeature): Promise<boolean> {
   const connection = new Connection(address, { silenceMs: versionsMsMax })
   try {

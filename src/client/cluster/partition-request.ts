@@ -1,4 +1,4 @@
-/** One question to one partition, by the APIs that have their answers in the same places. */
+/** Sends a request to a single partition, for the extension APIs that share one request and response layout. */
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Outage } from '../deadlines.ts'
@@ -6,7 +6,7 @@ import { requestExtension } from './extension-apis.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
 export type PartitionResponse<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
-/** Each API takes the part that it knows. */
+/** The partition's part of the request. Each API encodes only the fields that it defines. */
 interface PartitionRequest {
   readonly index: number
   readonly messages?: readonly object[]
@@ -14,8 +14,8 @@ interface PartitionRequest {
 }
 
 /**
- * Asks the partition's leader; again, if that cannot answer.
- * @returns undefined if the topic was deleted, even if there is another of its name
+ * Sends a request to the partition's leader, and retries after retriable errors.
+ * @returns undefined if the topic was deleted, even if it has been recreated under the same name
  */
 export async function requestPartition<A extends AnyApi> (
   router: TopicRouter,

@@ -1,16 +1,20 @@
 /**
- * Keeps a consumer's offsets with the topic that they were read from. A topic can be deleted and created again at any time: the new one has
- * the same name, another id, and offsets that begin at 0. So each generation of a member notes the ids once, before it asks for offsets.
+ * Ties a consumer's offsets to the topic that they were read from. A topic can be deleted and recreated at any time.
+ * The new topic has the same name, a new id, and offsets that start at 0. So a member records the topic ids once per
+ * generation, before it fetches the committed offsets.
  *
- * | the topic is replaced | why none of its messages is skipped |
- * |---|---|
- * | before the ids are noted | the generation reads the new topic, in which the group has no offsets |
- * | before the ids are noted, and the coordinator has not heard of it | the member asks for offsets only when the coordinator knows the same ids |
- * | before a fetch | fetches name the id, and are refused. The member joins again, and notes the new id |
- * | before a commit, also a manual or a late one | commits name the id, and are refused. The member leaves these offsets out |
- * | before a commit to a broker that takes only names | the member first asks for the id, and leaves these offsets out. A short window stays: see docs/guides/sdk.md |
- * | before a transaction stores offsets, which has only names | the same broker is asked for the id afterwards, and the transaction is aborted |
- * | after offsets are stored | they belong to the old topic, and are deleted with it |
+ * No message of the new topic is skipped, whenever the topic is recreated:
+ *
+ * - Before the ids are recorded: the generation reads the new topic, in which the group has no offsets. The coordinator
+ *   may not know of the new topic yet, so the member fetches offsets only once the coordinator reports the same ids.
+ * - Before a fetch: fetches carry the old id and are rejected. The member rejoins and records the new id.
+ * - Before a commit, including a manual or late one: commits carry the old id and are rejected. The member drops these
+ *   offsets.
+ * - Before a commit to a broker that accepts only topic names: the member first checks the id, and drops these offsets.
+ *   A short race remains; see docs/guides/sdk.md.
+ * - Before a transaction commits offsets, which it does by topic name: the producer checks the id at the same broker
+ *   afterwards, and aborts the transaction.
+ * - After offsets are committed: they belong to the old topic, and are deleted with it.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -18,7 +22,7 @@ import type { Cluster, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { RingMQError } from '../errors/error.ts'
 
-/** By name, as requests have them: without dashes. A topic that does not exist is left out. */
+/** Topic ids by name, without dashes as in requests. Topics that do not exist are left out. */
 export type TopicIds = ReadonlyMap<string, string>
 
 export const idOf = ({ id }: TopicInfo): string => id.replaceAll('-', '')
@@ -28,8 +32,9 @@ export const topicsOf = (parts: ReadonlyArray<{ readonly topic: string }>): stri
 ]
 
 /**
- * Returns those of the topics that are deleted, or made anew. One broker's word is not enough: it may not have heard of a new topic yet.
- * @throws BrokerError  which can be retried: the coordinator does not know a topic that another broker has
+ * Returns those of the topics that were deleted or recreated. The coordinator's metadata alone is not enough, because
+ * it may not include a new topic yet.
+ * @throws BrokerError  a retriable error if the coordinator does not know a topic that another broker knows
  */
 export async function deletedTopics (
   cluster: Cluster,
@@ -54,7 +59,10 @@ export async function deletedTopics (
   return deleted
 }
 
-/** Offsets of a deleted topic cannot be part of a transaction. The same request is of no use, but the consumer can read on without them. */
+/**
+ * A transaction tried to commit offsets of a deleted topic. Retrying the same request is pointless, but the consumer
+ * can continue without these offsets.
+ */
 export class InputDeletedError extends RingMQError {
   constructor (topic: string, isReplaced: boolean) {
     super(

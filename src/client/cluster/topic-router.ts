@@ -1,4 +1,4 @@
-/** Remembers what topics are like, and sends requests to whoever leads a partition. */
+/** Caches topic metadata, and routes requests to partition leaders. */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { BrokerError, topicError } from '../errors/broker-error.ts'
@@ -7,23 +7,23 @@ import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
 
 export interface KnownTopic extends TopicInfo {
-  /** Largest batch that it takes. */
+  /** The size of the largest batch that the topic accepts. */
   readonly bytesMax: number
 }
 
-/** After that it may have got more partitions. */
+/** Cached metadata expires after this time, because partitions may have been added. */
 const ageMsMax = 300_000
 const topicsMax = 10_000
-/** A topic that was made a moment ago is not known to all brokers yet. */
+/** How long an unknown topic is retried, because a new topic takes a moment to reach all brokers. */
 export const unknownMsMax = 1000
 
 export class TopicRouter {
   readonly cluster: Cluster
-  /** By name, the oldest first. */
+  /** The cached topics by name, oldest first. */
   readonly #known = new Map<string, { readonly topic: KnownTopic, readonly sinceMs: number }>()
-  /** Questions under way, by name and whether the topic may be made. */
+  /** The lookups in flight, keyed by topic name and by whether the topic may be created. */
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
-  /** Names by the beginning of the id. */
+  /** Topic names, keyed by the first 8 digits of the topic id. */
   readonly #byPrefix = new Map<string, string>()
   #list: Promise<TopicInfo[]> | undefined
 
@@ -31,16 +31,16 @@ export class TopicRouter {
     this.cluster = cluster
   }
 
-  /** What is remembered of a topic; undefined: nothing, or nothing new enough. */
+  /** Returns a topic's cached metadata, or undefined if it is missing or has expired. */
   get (name: string): KnownTopic | undefined {
     const known = this.#known.get(name)
     return known === undefined || systemClock.monotonicMs() - known.sinceMs > ageMsMax ? undefined : known.topic
   }
 
   /**
-   * Asks the cluster about a topic.
-   * @param create  the broker may make it, if it is set to
-   * @throws BrokerError  UNKNOWN_TOPIC_OR_PARTITION, which is final
+   * Fetches a topic's metadata from the cluster.
+   * @param create  whether the broker may create the topic, if it is configured to
+   * @throws BrokerError  UNKNOWN_TOPIC_OR_PARTITION, which is not retriable
    */
   async find (name: string, create: boolean): Promise<KnownTopic> {
     const key = `${create ? '+' : '-'}${name}`
@@ -70,14 +70,17 @@ export class TopicRouter {
     return topic
   }
 
-  /** As {@link get}, by the first 8 digits of the topic's id. */
+  /** Like {@link get}, but takes the first 8 digits of the topic id. */
   getByPrefix (prefix: string): KnownTopic | undefined {
     const name = this.#byPrefix.get(prefix)
     const known = name === undefined ? undefined : this.get(name)
     return known?.id.startsWith(prefix) === true ? known : undefined
   }
 
-  /** Asks the cluster for the topic whose id begins so: it may be one that this client never used. Undefined: there is none. */
+  /**
+   * Searches the cluster for the topic whose id starts with `prefix`, which this client may never have used. It returns
+   * undefined if there is no such topic.
+   */
   async findByPrefix (prefix: string): Promise<KnownTopic | undefined> {
     this.#list ??= retrying(this.cluster.timeoutMs, async inTime => await inTime(this.cluster.topics(null))).finally(
       () => {
@@ -98,7 +101,10 @@ export class TopicRouter {
     this.#byPrefix.set(topic.id.slice(0, 8), topic.name)
   }
 
-  /** The connection to a partition's leader, once. @param isAgain  what is remembered has proved wrong */
+  /**
+   * Returns the connection to a partition's leader.
+   * @param isAgain  whether this is a retry, which bypasses the cached metadata
+   */
   async leaderOf (
     name: string,
     partition: number,
@@ -111,10 +117,11 @@ export class TopicRouter {
   }
 
   /**
-   * Asks the leader of a partition; if it has moved or cannot be reached, whoever leads then, within the timeout.
+   * Sends a request to a partition's leader. If the leader has moved or is unreachable, the request is retried at the
+   * current leader until the timeout.
    *
-   * @param request        throws for an error in the answer
-   * @param canRepeat  also after a connection broke, when the request may have done its work already
+   * @param request    must throw if the response has an error code
+   * @param canRepeat  whether to retry after a broken connection too, when the request may already have taken effect
    */
   async requestLeader<T> (
     name: string,

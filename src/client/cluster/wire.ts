@@ -1,4 +1,7 @@
-/** Produce and Fetch with record batches as opaque bytes. Both name topics, unless a fetch is given their ids. */
+/**
+ * Produce and Fetch requests, with record batches as opaque bytes. Both identify topics by name, unless a fetch is
+ * given topic ids.
+ */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { produce } from '../../protocol/apis/produce.ts'
@@ -15,9 +18,9 @@ export interface ProduceResult {
   readonly errorCode: number
   readonly errorMessage: string | null
   readonly baseOffset: number
-  /** Messages that the topic's deduplication has left out; 0 unless the request asked for the count. */
+  /** The number of messages that the topic's deduplication dropped; 0 unless the request asked for the count. */
   readonly duplicateCount?: number
-  /** The messages at fault, by their places in the batch. */
+  /** The messages that caused the error, by their index in the batch. */
   readonly recordErrors: ReadonlyArray<{ readonly batchIndex: number }>
 }
 
@@ -27,12 +30,12 @@ export interface ProduceOptions {
   readonly acks: number
   readonly timeoutMs: number
   readonly transactionalId?: string | undefined
-  /** From 12 on a partition becomes part of the transaction by its first batch. */
+  /** The Produce version. From version 12 on, a partition joins the transaction implicitly with its first batch. */
   readonly version?: number
   readonly countsDuplicates?: boolean
 }
 
-/** Sends one batch to one partition. With acks 0 there is no answer and the result is undefined. */
+/** Sends one batch to one partition. With acks=0 there is no response, and the result is undefined. */
 export async function produceBatch (
   connection: Connection,
   options: ProduceOptions,
@@ -60,7 +63,7 @@ export interface FetchedPartition {
   readonly topic: string
   readonly partition: number
   readonly errorCode: number
-  /** Whole batches, the first of which may begin below the asked offset; the last may be cut short. */
+  /** Record batches. The first may begin below the requested offset, and the last may be truncated. */
   readonly records: Uint8Array
 }
 
@@ -74,7 +77,7 @@ export interface FetchLimits {
 
 const none = new Uint8Array(0)
 
-/** Reads partitions of one topic, without a session. */
+/** Fetches from partitions of one topic, without a fetch session. */
 export async function fetchBatches (
   connection: Connection,
   topic: string,
@@ -85,8 +88,9 @@ export async function fetchBatches (
 }
 
 /**
- * Reads partitions of several topics, without a session. The first that holds anything gets at least one batch, however large that is.
- * @param ids  with them the broker refuses to read a later topic of the same name
+ * Fetches from partitions of several topics, without a fetch session. The first partition with data returns at least
+ * one batch, however large.
+ * @param ids  the expected topic ids, which make the broker reject the fetch for a recreated topic
  */
 export async function fetchTopics (
   connection: Connection,

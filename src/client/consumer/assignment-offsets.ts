@@ -1,21 +1,21 @@
-/** How far a member has come in the partitions of one generation, and the commits that tell its group. */
+/** Tracks a member's progress in the partitions of one generation, and commits it to the group. */
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { Generation, GroupMember } from './group-member.ts'
 import { outlastOutage } from './failure-policy.ts'
 import type { NextOffset } from './consumed-message.ts'
 
 export interface AssignmentOffsetsOptions {
-  /** false: the program commits. */
+  /** Whether offsets are committed automatically. If false, the program commits them. */
   readonly commits: boolean
   readonly onError: (error: unknown) => void
 }
 
 export class AssignmentOffsets {
-  /** Until it is aborted, commits wait out an outage, so that finished work is not done again. */
+  /** Until this signal is aborted, commits are retried through an outage, so that finished work is not repeated. */
   readonly giveUp: AbortSignal
-  /** Where partitions go on after a `pause` or `seek`, if the program commits. */
+  /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
-  /** The seeks that the program has not committed anything after. A failure goes back to them. */
+  /** The seeks that no manual commit has followed yet. After a failure the consumer rewinds to them. */
   readonly #seeks = new Map<string, NextOffset>()
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
@@ -43,7 +43,10 @@ export class AssignmentOffsets {
     return [...this.#positions.values()]
   }
 
-  /** Returns where partitions go on, by name. Those that the group has never read are left out. */
+  /**
+   * Returns the offset at which each partition resumes, by `TOPIC/PARTITION`. Partitions that the group has never read
+   * are left out.
+   */
   async load (): Promise<Map<string, NextOffset>> {
     const committed = await this.#member.offsets(this.#generation)
     const starts = new Map([...committed, ...this.uncommitted].map(next => [partitionName(next), next]))
@@ -56,7 +59,7 @@ export class AssignmentOffsets {
     await this.#moveTo(offsets.map(next => this.#finished.listedIn(next)))
   }
 
-  /** Lets partitions go on at these offsets, with every message from there on. */
+  /** Moves partitions to these offsets. Every message from there on is delivered, even if it was finished before. */
   async seek (offsets: readonly NextOffset[]): Promise<void> {
     if (!this.#options.commits) { for (const next of offsets) this.#seeks.set(partitionName(next), next) }
     await this.#moveTo(offsets)
@@ -78,7 +81,7 @@ export class AssignmentOffsets {
     }
   }
 
-  /** After a failure, all messages since the last commit or seek come again. */
+  /** Rewinds after a failure, so that all messages since the last commit or seek are redelivered. */
   rewind (): void {
     this.#positions.clear()
     for (const [name, seek] of this.#seeks) this.#positions.set(name, seek)

@@ -1,6 +1,6 @@
 /**
- * What consumers of a group tell each other, in bytes that brokers only pass on. All versions begin like this; what may follow is for the
- * client alone.
+ * Encodes the subscriptions and assignments that group members exchange, which are opaque to brokers. All versions
+ * begin with the fields below. Any further fields are specific to the client that wrote them.
  *
  * ```
  *  subscription  version int16 | topics [name string] | user data bytes
@@ -11,7 +11,7 @@ import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
 
-/** Partitions of a topic that a consumer has. */
+/** The partitions of one topic that are assigned to a consumer. */
 export interface AssignedTopic {
   readonly topic: string
   readonly partitions: readonly number[]
@@ -26,7 +26,10 @@ export function partitionsOf (topics: readonly AssignedTopic[]): AssignedPartiti
   return topics.flatMap(({ topic, partitions }) => partitions.map(partition => ({ topic, partition })))
 }
 
-/** Returns the topics by name; none for a member that was given nothing; undefined if the bytes are something else. */
+/**
+ * Decodes an assignment into topics sorted by name. It returns an empty list for an empty assignment, and undefined if
+ * the bytes are malformed.
+ */
 export function assignedTopics (bytes: Uint8Array): AssignedTopic[] | undefined {
   const topics = read(bytes, 6, reader => ({
     topic: reader.string(),
@@ -35,7 +38,7 @@ export function assignedTopics (bytes: Uint8Array): AssignedTopic[] | undefined 
   return topics?.sort((a, b) => a.topic < b.topic ? -1 : 1)
 }
 
-/** What a member wants to read; undefined if the bytes are something else. */
+/** Decodes the topics of a subscription, or returns undefined if the bytes are malformed. */
 export const subscribedTopics = (bytes: Uint8Array): string[] | undefined => read(bytes, 2, reader => reader.string())
 
 function read<T> (bytes: Uint8Array, topicBytesMin: number, readTopic: (reader: Reader) => T): T[] | undefined {

@@ -1,10 +1,11 @@
 /**
- * Goes back to portions of one message when a handler took so long that its work was lost, and doubles them while
- * that is safe. Otherwise the same portion would come again and run out of time again, for ever.
+ * Adapts the batch size to the handler's speed. When a handler took so long that its work was lost, the size drops to
+ * one message, and then doubles while that is safe. Otherwise the same batch would be redelivered and time out for
+ * ever.
  */
 import { systemClock } from '../../base/clock.ts'
 
-/** A handler whose time does not depend on the size of its portion is never fast, and must get its size back too. */
+/** The size also doubles after this many slow successes, because a handler may be slow whatever the batch size. */
 const slowSuccessesMax = 16
 
 export class BatchSize {
@@ -14,7 +15,7 @@ export class BatchSize {
   #startedMs = 0
   #successes = 0
 
-  /** @param limitMs  a handler that takes longer may lose its work */
+  /** @param limitMs  the time after which a handler may lose its work */
   constructor (messagesMax: number, limitMs: number) {
     this.#messagesMax = this.#size = messagesMax
     this.#limitMs = limitMs
@@ -40,7 +41,7 @@ export class BatchSize {
     this.#successes = 0
   }
 
-  /** Twice as many messages would come close to the limit. */
+  /** Whether twice as many messages would have come close to the time limit. */
   #wasSlow (): boolean {
     return systemClock.monotonicMs() - this.#startedMs > this.#limitMs / 3
   }

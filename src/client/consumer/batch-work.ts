@@ -1,4 +1,7 @@
-/** Gives messages to a program in portions, one after the other, and commits their offsets behind it, or when the program says so. */
+/**
+ * Passes messages to a handler one batch at a time. Their offsets are committed after the handler succeeds, or when the
+ * program commits them.
+ */
 import { unlessAborted } from '../arguments.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import { partitionName } from './finished-offsets.ts'
@@ -8,16 +11,17 @@ import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
 import type { BatchSize } from './batch-size.ts'
 import { notDone } from './pull.ts'
 
-/** What `consumer.run` tells the work. */
+/** The context that `consumer.run` passes to its handler. */
 export interface PortionContext extends WorkContext {
   /**
-   * Commits the offsets of all messages that the consumer has given out so far, or those of one partition up to a message, inclusive.
-   * @throws RingMQError  if others have the partitions by now: they begin at the last commit
+   * Commits the offsets of all messages that the consumer has delivered so far. With `last`, it commits only that
+   * message's partition, up to and including the message.
+   * @throws RingMQError  if the partitions now belong to other consumers, which start at the last commit
    */
   readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>
 }
 
-/** The work of `consumer.run`: the messages count as done when it resolves. */
+/** The handler of `consumer.run`. The messages count as processed when it resolves. */
 export type PortionWorker<Key = Buffer, Value = Buffer> = (
   messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
   context: PortionContext
@@ -27,7 +31,7 @@ export class BatchWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize
   readonly #work: PortionWorker
-  /** Where partitions go on that have messages without a commit. */
+  /** The next offset of each partition whose delivered messages the program has not committed. */
   readonly #given: Map<string, NextOffset>
 
   constructor (reading: Reading, size: BatchSize, work: PortionWorker) {

@@ -1,27 +1,30 @@
-/** What a consumer reads, and what it commits. */
+/** The messages that a consumer reads, and the offsets that it commits. */
 
-/** A message, as consumers and readers get it. Without deserializers, keys and values are bytes: `String(value)` makes text. */
+/**
+ * A message that a consumer or reader has received. Without deserializers, keys and values are bytes; use
+ * `String(value)` to get text.
+ */
 export interface ConsumedMessage<Key = Buffer, Value = Buffer> {
   readonly topic: string
   readonly partition: number
-  /** Its position in the partition. */
+  /** The message's position in the partition. */
   readonly offset: number
-  /** When it was sent, in milliseconds since 1970. */
+  /** When the message was sent, in milliseconds since 1970. */
   readonly timestamp: number
   readonly key: Key | null
   readonly value: Value | null
-  /** The last value of each header. */
+  /** The headers by name. For a repeated header this is the last value. */
   readonly headers: Readonly<Record<string, Buffer | null>>
-  /** All values, in their order, of the headers that occur more than once. It is left out if there are none. */
+  /** All values of the headers that occur more than once, in order. The property is absent if no header is repeated. */
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
 }
 
-/** Where a consumer group goes on with a partition. */
+/** The position at which a consumer group resumes in a partition. */
 export interface NextOffset {
   readonly topic: string
   readonly partition: number
-  /** The first one that is still to be read. */
+  /** The offset of the next message to read. */
   readonly offset: number
-  /** A note of the group's consumers about it. */
+  /** Text that the group's consumers store with the offset. */
   readonly metadata?: string | undefined
 }

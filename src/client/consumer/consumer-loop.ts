@@ -1,15 +1,15 @@
 /**
- * Reads the partitions that a group gives to this member, and has each portion of messages worked on and its offsets committed.
+ * The main loop of a group consumer. It reads the assigned partitions, processes each batch and commits its offsets.
  *
  * ```
- *  join -> committed offsets -> portion -> work and commit -> portion …
+ *  join -> committed offsets -> batch -> process and commit -> batch …
  *   ^            ^                              |
- *   |            +--- it failed: pause ---------+
- *   +--- the generation is over, once the portion under way is done; or a topic was made anew
+ *   |            +--- failure: back off --------+
+ *   +--- the generation ended and the batch in flight is done, or a topic was recreated
  * ```
  *
- * A `pause` or `seek` ends the present reading as a rebalance does, and the next one begins in the same generation. So
- * no way of handing out messages has to take back those that it has queued.
+ * A `pause` or `seek` ends the current {@link Reading} just as a rebalance does, and the next one starts in the same
+ * generation. So no delivery mode ever has to take back messages that it has queued.
  */
 import { setMaxListeners } from 'node:events'
 import { type AssignedPartition, partitionsOf } from './assignment.ts'
@@ -39,39 +39,46 @@ import type { NextOffset } from './consumed-message.ts'
 
 export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOptions {
   readonly isolation: Isolation
-  /** Where a partition begins of which the group has no offset. */
+  /** Where to start in a partition for which the group has no committed offset. */
   readonly start: 'earliest' | 'latest'
-  /** Topics that begin at their first message whatever `start` says. */
+  /** The topics that start at their first message regardless of `start`. */
   readonly wholeTopics?: readonly string[]
   readonly messagesMax: number
-  /** false: the program commits offsets. */
+  /** Whether offsets are committed automatically. If false, the program commits them. */
   readonly commits: boolean
   readonly control: PartitionControl
-  /** Awaited before the first message of a generation. What it throws counts as work that failed. */
+  /** Awaited before the first message of a generation. An error that it throws counts as a handler failure. */
   readonly onAssigned?: ((assignment: Assignment) => void | Promise<void>) | undefined
-  /** Awaited before others get the partitions, where they wait for it. */
+  /** Awaited before the partitions are handed over, provided that the group still waits for this member. */
   readonly onRevoked?: ((assignment: Assignment) => void | Promise<void>) | undefined
 }
 
-/** The partitions of one generation, and who commits their offsets. */
+/** The partitions of one generation, with the member and the tracker that commit their offsets. */
 export interface Assignment {
   readonly generation: Generation
   readonly member: GroupMember
   readonly offsets: AssignmentOffsets
 }
 
-/** What a consumer tells its handlers. A handler that ends early must throw, or its messages count as done. */
+/**
+ * The context that a consumer passes to its handlers. A handler that stops early must throw, or its messages count as
+ * processed.
+ */
 export interface WorkContext {
   /**
-   * Aborted when the work should come to an end: others want the partitions, or the consumer stops. The consumer still
-   * waits for the handler. What the handler throws from then on uses up no retry, and its messages come again.
+   * Aborted when the handler should finish soon, because the group is rebalancing or the consumer is stopping. The
+   * consumer still waits for the handler. An error thrown from then on uses up no retry, and the messages are
+   * redelivered.
    */
   readonly signal: AbortSignal
-  /** Aborted when the work can no longer count: the timeout of a `close` is over, or others have the partitions. */
+  /**
+   * Aborted when the handler's result can no longer be committed, because `close` has timed out or the partitions now
+   * belong to other consumers.
+   */
   readonly abandoned: AbortSignal
 }
 
-/** Reads an assignment from the committed offsets on; after a failure another one does. */
+/** One pass over an assignment, starting at the committed offsets. A failure, pause or seek starts a new pass. */
 export interface Reading extends Assignment {
   readonly feed: MessageFeed
   readonly context: WorkContext
@@ -83,11 +90,11 @@ export interface Reading extends Assignment {
 }
 
 export interface ReadingWork {
-  /** Most messages in the next portion, if that is less than the consumer's limit. */
+  /** The maximum size of the next batch, if it is below the consumer's limit. */
   readonly messagesMax?: number
-  /** Resolves when it takes the next portion. */
+  /** Resolves when the next batch can be accepted. */
   process(batch: MessageBatch): Promise<void>
-  /** Resolves when nothing is under way any more, and the offsets of what is done are committed. */
+  /** Resolves when no handler is running and the offsets of all finished messages are committed. */
   finish?(): Promise<void>
 }
 
@@ -99,11 +106,14 @@ export class ConsumerLoop {
   readonly #begin: BeginWork
   readonly #signals: RunSignals
   readonly #member: GroupMember
-  /** As the program knows it. */
+  /** The assignment that was last announced to the program through `onAssigned`. */
   #assignment: Assignment | undefined
   readonly #failurePolicy: FailurePolicy
   readonly #turns = new EventLoopTurns()
-  /** The topics when this consumer began. Partitions that were added or made anew since have new messages only. */
+  /**
+   * The topics as they were when this consumer started. Partitions that were added or recreated since then hold only
+   * new messages, so they are read from the beginning.
+   */
   readonly #known = new Map<string, TopicInfo>()
 
   constructor (router: TopicRouter, options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) {
@@ -135,7 +145,7 @@ export class ConsumerLoop {
     for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.find(topic, true))
   }
 
-  /** Resolves when the member has to join again, or to stop. */
+  /** Consumes during one generation, and resolves when the member has to rejoin or stop. */
   async #serve (generation: Generation): Promise<void> {
     const { stop } = this.#signals
     const until = AbortSignal.any([generation.over, stop])
@@ -171,7 +181,7 @@ export class ConsumerLoop {
     )
   }
 
-  /** Reads from the committed offsets on. @param present  those of its topics that still exist */
+  /** Reads from the committed offsets on. @param present  the ids of the assigned topics that still exist */
   async #read (
     generation: Generation,
     offsets: AssignmentOffsets,
@@ -184,7 +194,7 @@ export class ConsumerLoop {
     await this.#seek(generation, offsets)
     const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, present), until)
     if (starts === undefined) return
-    // What waits at the brokers for messages holds up no other request there.
+    // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#router.cluster.apart(fetchTimeoutMs)
     const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds: generation.topicIds }
     const feed = new MessageFeed(cluster, starts, feedOptions, offsets.finished)
@@ -194,7 +204,7 @@ export class ConsumerLoop {
       abandoned: AbortSignal.any([generation.lost, expired])
     }
     const over = AbortSignal.any([context.signal, interrupted.signal])
-    setMaxListeners(0, over, context.signal, context.abandoned) // each message under way may listen
+    setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
     const work = this.#begin({
       generation,
       member: this.#member,
@@ -226,7 +236,7 @@ export class ConsumerLoop {
     await this.#seek(generation, offsets)
   }
 
-  /** Applies the program's pauses to a feed, now and at each change. @returns a function that ends this */
+  /** Applies the program's pauses to a feed, now and after each change. @returns a function that unsubscribes */
   #followControl (feed: MessageFeed, interrupt: () => void): () => void {
     const { control } = this.#options
     const paused = new Set(feed.sources.filter(source => control.isPaused(source)))
@@ -258,14 +268,15 @@ export class ConsumerLoop {
     this.#assignment = assignment
   }
 
-  /** The partitions are lost whatever the program says to it. */
+  /** Notifies the program that its partitions are revoked. They are lost even if the listener fails. */
   async #revoke (): Promise<void> {
     if (this.#assignment === undefined) return
     const assignment = this.#assignment
     const { onRevoked, onError, control } = this.#options
     this.#assignment = undefined
     await untilAborted(Promise.try(() => onRevoked?.(assignment)).catch(onError), this.#signals.expired)
-    // Another member may go on in these partitions, and must not be set back when they return.
+    // Drop outstanding seeks. Another member may advance these partitions, and a stale seek must not undo that progress
+    // if they are assigned here again.
     control.forget(control.seeksIn(partitionsOf(assignment.generation.topics)))
   }
 
@@ -281,7 +292,8 @@ export class ConsumerLoop {
       ? []
       : partitions.filter(one => !committed.has(partitionName(one)) && !isWhole(one))
     if (atEnd.length > 0) {
-      // Whoever reads next has to begin here too, or it would miss what comes meanwhile.
+      // Commit the starting point. Otherwise the next owner would start at a later end offset and miss the messages in
+      // between.
       const ends = await this.#ends(atEnd)
       await this.#member.commit(generation, ends)
       for (const next of ends) committed.set(partitionName(next), next)
@@ -305,6 +317,9 @@ export class ConsumerLoop {
   }
 }
 
-/** A topic that was made anew needs a generation of its own: it has other offsets, and may have other partitions. */
+/**
+ * Whether a topic was recreated. That requires a new generation, because the topic has new offsets and may have a
+ * different number of partitions.
+ */
 const hasNewTopic = ({ topicIds }: Generation, present: TopicIds): boolean =>
   [...present].some(([name, id]) => topicIds.get(name) !== id)

@@ -1,4 +1,4 @@
-/** What consumers of groups can be told, and how wrong values are refused. */
+/** The options of group consumers, and their validation. */
 import {
   allowedDuration,
   type CallOptions,
@@ -20,43 +20,58 @@ import { portedOptions, portedToGroup } from '../ported-options.ts'
 import type { TransactionIdOptions } from '../producer/producer-options.ts'
 
 // With any other result type, TypeScript cannot infer the type of a consumer whose listener refers to that consumer.
-/** Gets the partitions of a consumer. A promise that it returns is awaited. */
+/** Receives a consumer's partitions. If it returns a promise, the consumer awaits it. */
 export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
 
-/** What all consumers of groups can be told. */
+/** The options that all group consumers share. */
 export interface GroupOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
-  /** The name of the group: all consumers that share the work. */
+  /** The name of the consumer group. Consumers in the same group divide the partitions among themselves. */
   readonly group: string
-  /** The topics that it reads. */
+  /** The topics to read. */
   readonly topics: readonly string[]
-  /** Where a partition begins that the group has not read yet: at its first message (`earliest`, the default), or with new ones (`latest`). */
+  /**
+   * Where to start in a partition for which the group has no committed offset: at the first message (`earliest`, the
+   * default), or with new messages (`latest`).
+   */
   readonly start?: 'earliest' | 'latest' | undefined
-  /** Most messages that the work gets at once; 1,000 by default. */
+  /** The maximum number of messages in one batch; 1,000 by default. */
   readonly maxMessages?: number | undefined
-  /** How often in a row the same messages are tried again when the work fails; 5 by default. After that the call rejects with the work's error. */
+  /**
+   * How many times in a row the same messages are retried when the handler fails; 5 by default. After that the call
+   * rejects with the handler's error.
+   */
   readonly retries?: number | undefined
-  /** After so long without a sign of life from this consumer, others get its partitions; 30 s by default. */
+  /** How long the group waits for a heartbeat before it reassigns this consumer's partitions; 30 s by default. */
   readonly sessionTimeout?: Duration | undefined
   /**
-   * How long the group waits for this consumer's running handlers when it divides the partitions again; 60 s by default.
-   * Set it above the time of the slowest handler.
+   * How long the group waits for this consumer's running handlers during a rebalance; 60 s by default. Set it above the
+   * duration of the slowest handler.
    */
   readonly rebalanceTimeout?: Duration | undefined
-  /** Called with each failure after which the consumer goes on; by default the process gets a warning. */
+  /** Called with each error that the consumer recovers from. By default the error is emitted as a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined
   /**
-   * Called with the partitions that this consumer has from now on, and awaited before their first message. What it throws counts as work that failed.
+   * Called with the partitions that are assigned to this consumer, and awaited before their first message. An error
+   * that it throws counts as a handler failure.
    */
   readonly onAssigned?: AssignmentListener | undefined
-  /** Called with the partitions that this consumer gives back, once the work under way is done, and awaited before others get them. */
+  /**
+   * Called with the partitions that this consumer gives up, once its running handlers have finished. It is awaited
+   * before other consumers get the partitions.
+   */
   readonly onRevoked?: AssignmentListener | undefined
 }
 
 /** Options of `client.consumer()`. */
 export interface ConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
-  /** Which messages of transactions it gets. `read-committed`, the default: those of committed ones only. */
+  /**
+   * Which transactional messages the consumer sees. With `read-committed`, the default, it sees only committed ones.
+   */
   readonly isolation?: Isolation | undefined
-  /** `auto`, the default: offsets are committed after the work. `manual`: only the program commits them. */
+  /**
+   * With `auto`, the default, offsets are committed after the handler succeeds. With `manual`, only the program commits
+   * them.
+   */
   readonly commit?: 'auto' | 'manual' | undefined
 }
 
@@ -65,8 +80,9 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
   extends GroupOptions<Key, Value>, TransactionIdOptions
 {
   /**
-   * Names this process, such as `billing-1`: after a crash the next one with this name goes on at once. By default it is random: then the
-   * `sessionTimeout` has to pass, and the `timeout` of what the crash left open.
+   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over at
+   * once. By default the id is random, so recovery waits for the `sessionTimeout` and for the `timeout` of any
+   * transaction that the crash left open.
    */
   readonly transactionalId?: string | undefined
 }
@@ -89,7 +105,7 @@ const defaultMessagesMax = 1000
 const defaultRetries = 5
 const defaultSessionMs = 30_000
 export const defaultRebalanceMs = 60_000
-/** The protocol has 32 bits for these timeouts. */
+/** The protocol encodes these timeouts as 32-bit integers. */
 const timeoutMsMax = 2 ** 31 - 1
 
 /** @throws RingMQError  INVALID_ARGUMENT */

@@ -1,4 +1,4 @@
-/** Reads topics as a member of a group, and does the work for each message at least once. */
+/** Reads topics as a member of a group, and processes each message at least once. */
 import { allowedDuration, type CallOptions, type Duration, durationMs } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { BeginWork } from './consumer-loop.ts'
@@ -20,9 +20,12 @@ import { traced } from '../tracing/tracing.ts'
 
 /** Options of `consumer.forEach`. */
 export interface EachOptions extends CallOptions {
-  /** Most messages that are worked on at once; 1 by default. */
+  /** The maximum number of messages that are processed concurrently; 1 by default. */
   readonly concurrency?: number | undefined
-  /** What stays in order: the messages of a partition (the default), or only those of a partition with the same key. */
+  /**
+   * Which messages are processed in order: all messages of a partition (the default), or only those of a partition that
+   * have the same key.
+   */
   readonly orderBy?: 'partition' | 'key' | undefined
 }
 
@@ -32,9 +35,10 @@ interface Polled<Key, Value> {
 }
 
 /**
- * Reads topics together with the others of its group, in one of four ways: {@link run}, {@link forEach}, `for await`, or {@link poll}.
+ * Reads topics as a member of a consumer group, in one of four ways: {@link run}, {@link forEach}, `for await`, or
+ * {@link poll}.
  *
- * Every failure is a `RingMQError`, but what the work throws.
+ * Every failure is a `RingMQError`, except for errors that the handler throws.
  */
 export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   implements AsyncIterable<ConsumedMessage<Key, Value>>
@@ -42,7 +46,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   readonly #deserializer: Deserializer<Key, Value>
   #polled: Pull<Polled<Key, Value>> | undefined
 
-  /** Programs get theirs from `client.consumer()`. @internal */
+  /** Get an instance from `client.consumer()`. @internal */
   constructor (options: ConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const loop = loopOptions(options, ['isolation', 'commit'], options?.isolation)
     const { commit = 'auto' } = options
@@ -52,8 +56,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Has messages worked on in portions until the signal, or until the client or this consumer is closed; then the work under way is finished.
-   * Offsets are committed after the work: what fails, or was under way at a crash, is worked on again.
+   * Calls the handler with batches of messages until the signal is aborted, or the client or this consumer is closed. A
+   * running handler is allowed to finish. Offsets are committed after the handler succeeds, so a batch that fails or is
+   * interrupted by a crash is processed again.
    *
    * @example await consumer.run(async messages => { for (const { key, value } of messages) await store(key, value) })
    */
@@ -68,8 +73,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Has each message worked on by itself, several at once, until the signal, or until the client or this consumer is closed. A message that fails
-   * is tried again and holds up only what has to stay in order with it. Offsets are committed up to the first message that is not done.
+   * Calls the handler for each message, up to `concurrency` at a time, until the signal is aborted, or the client or
+   * this consumer is closed. A failed message is retried, and blocks only the messages that must stay in order with it.
+   * Offsets are committed up to the first unfinished message.
    *
    * @example await consumer.forEach(async ({ value }) => await sendMail(value), { concurrency: 20, orderBy: 'key' })
    */
@@ -87,7 +93,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Gives messages one by one. Each counts as done when the next one is asked for: the last one before a `break` or an error comes again.
+   * Yields messages one by one. A message counts as processed when the loop requests the next one, so the last message
+   * before a `break` or an error is redelivered.
    *
    * @example for await (const { key, value } of consumer) await store(key, value)
    */
@@ -107,8 +114,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Returns the messages that are there, or waits for some; none after the timeout. They count as done with the next call. The first call joins
-   * the group, and {@link close} leaves it.
+   * Returns the available messages, or waits for some. After the timeout it returns an empty list. The messages count
+   * as processed at the next call. The first call joins the group, and {@link close} leaves it.
    *
    * @example for (const { value } of await consumer.poll('1s')) await store(value)
    */
@@ -130,15 +137,15 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
       return (await polled.take(timedOut.signal))?.typed ?? []
     } finally {
       cancel()
-      if (polled.hasEnded) this.#polled = undefined // the next call begins anew
+      if (polled.hasEnded) this.#polled = undefined // the next call starts a new loop
     }
   }
 
   /**
-   * Commits where the group goes on with a partition, whatever `commit` is set to.
+   * Commits the group's offset in a partition, regardless of the `commit` option.
    *
-   * @param offset  of the first message that is still to be worked on: one above that of the last one
-   * @throws RingMQError  NOT_ASSIGNED: others have the partition by now, and begin at its last commit
+   * @param offset  the offset of the next message to process, which is the last processed offset plus 1
+   * @throws RingMQError  NOT_ASSIGNED if the partition now belongs to another consumer, which starts at the last commit
    *
    * @example await consumer.commitOffset('orders', 0, message.offset + 1)
    */
@@ -152,7 +159,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     return new BatchSize(messagesMax, Math.min(sessionMs, rebalanceMs))
   }
 
-  /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */
+  /** @param graceMs  how long a `close` without a timeout waits for the program to finish its current messages */
   #pull<T> (
     graceMs: number,
     messagesOf: (value: T) => readonly ConsumedMessage[],

@@ -5,8 +5,9 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 
 /**
- * Functions that turn the bytes of keys and values into anything else. They are synchronous, and not called for null.
- * What they throw is the `cause` of a `DESERIALIZER_FAILED`, which counts as a failure of the work for this message.
+ * Functions that convert the bytes of keys and values to your own types. They must be synchronous, and are not called
+ * for null. An error that they throw becomes the `cause` of a `DESERIALIZER_FAILED` error, which counts as a handler
+ * failure for that message.
  *
  * @example const deserializers = { key: String, value: (bytes: Buffer) => JSON.parse(String(bytes)) as Order }
  */
@@ -15,16 +16,16 @@ export interface Deserializers<Key = Buffer, Value = Buffer> {
   readonly value?: ((bytes: Buffer) => Value) | undefined
 }
 
-/** Options of consumers and readers that give out keys and values of the program's own types. */
+/** Options of consumers and readers that convert keys and values to your own types. */
 export interface DeserializerOptions<Key = Buffer, Value = Buffer> {
-  /** Turn the bytes of keys and values into anything else. Their results give the messages their types. */
+  /** Functions that convert the bytes of keys and values. Their return types determine the type of the messages. */
   readonly deserializers?: Deserializers<Key, Value> | undefined
 }
 
 const names = ['key', 'value'] as const
 const asItIs = (bytes: Buffer): unknown => bytes
 
-/** Without deserializers it returns what it is given, and costs no allocation. */
+/** Applies the deserializers. If there are none, it returns its input without allocating. */
 export class Deserializer<Key, Value> {
   readonly #isNeeded: boolean
   readonly #key: (bytes: Buffer) => unknown

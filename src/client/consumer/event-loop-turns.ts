@@ -1,6 +1,6 @@
 /**
- * Lets the event loop turn between handlers. Handlers that do no I/O follow each other as microtasks, so a backlog would
- * keep timers, sockets and signals waiting until it ends, and with them heartbeats and commits.
+ * Yields to the event loop between handlers. Handlers without I/O follow each other as microtasks, so a backlog would
+ * starve timers, sockets and signals, and with them heartbeats and commits.
  *
  * ```js
  * while (turns.isDue()) await turns.next()

@@ -1,6 +1,6 @@
 /**
- * The policy for failures of consumers and readers: they wait out an outage of any length, and try failed work again a
- * few times. Each failure is reported, and followed by a back-off with jitter.
+ * The failure policy of consumers and readers. They wait out an outage of any length, and retry a failed handler a
+ * limited number of times. Each failure is reported, and is followed by a back-off with jitter.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
@@ -10,13 +10,13 @@ import { sleep } from '../timers.ts'
 const backOff = { firstMs: 100, msMax: 10_000 }
 
 export interface FailurePolicyOptions {
-  /** How often in a row the same may fail. What brokers may do later does not count. */
+  /** The maximum number of consecutive retries. Transient broker errors do not count towards it. */
   readonly retries: number
-  /** Told of each failure that is tried again. It never throws. */
+  /** Called with each failure that is retried. It never throws. */
   readonly onError: (error: unknown) => void
 }
 
-/** Work that was tried again often enough. */
+/** Wraps the error of a handler that has used up its retries. */
 export class FinalFailure {
   readonly error: unknown
 
@@ -25,7 +25,7 @@ export class FinalFailure {
   }
 }
 
-/** A failure of the consumer's own that does not count, although the same error does when the work throws it. */
+/** Wraps an error of the consumer itself that uses up no retry, although the same error from a handler would. */
 export class PassingFailure {
   readonly error: unknown
 
@@ -34,7 +34,7 @@ export class PassingFailure {
   }
 }
 
-/** The brokers were out of reach for the last commit of a consumer that stops. */
+/** The final commit of a stopping consumer failed because the brokers were unreachable. */
 export class UncommittedError extends RingMQError {
   constructor (cause: RingMQError) {
     const message = `its finished work was not committed, and those messages will come again (${cause.message})`
@@ -42,7 +42,7 @@ export class UncommittedError extends RingMQError {
   }
 }
 
-/** Explains a failure that has ended the last reading of a consumer. */
+/** Returns the error to report for a failure that occurred while the consumer was stopping. */
 export function failureAtStop (error: unknown): unknown {
   if (!(error instanceof RingMQError) || error.code === 'OUTCOME_UNKNOWN') return error
   return error.code === 'CLOSED' || isOutage(error) ? new UncommittedError(error) : error
@@ -50,7 +50,7 @@ export function failureAtStop (error: unknown): unknown {
 
 export class FailurePolicy {
   readonly #options: FailurePolicyOptions
-  /** Those that count as attempts. */
+  /** The number of consecutive failures that count towards `retries`. */
   #failures = 0
   #pauses = 0
 
@@ -63,7 +63,10 @@ export class FailurePolicy {
     this.#pauses = 0
   }
 
-  /** Resolves when the same may be tried again, and at the signal. @throws the same error, if it has come too often */
+  /**
+   * Reports a failure and backs off. It resolves when the retry is due or the signal is aborted.
+   * @throws the error itself if it is fatal or the retries are used up
+   */
   async after (failure: unknown, stop: AbortSignal): Promise<void> {
     const error = errorOf(failure)
     const counts = !(failure instanceof PassingFailure) && !isPassing(error)
@@ -72,19 +75,22 @@ export class FailurePolicy {
     await pauseAfter(++this.#pauses, stop)
   }
 
-  /** Reports a failure of work that was told to end. It uses up no retry, and an abort is not even reported. */
+  /** Reports the failure of a handler that was told to stop. It uses up no retry, and an AbortError is ignored. */
   reportOnly (failure: unknown): void {
     const error = errorOf(failure)
     if (!(error instanceof Error && error.name === 'AbortError')) this.#options.onError(error)
   }
 }
 
-/** Resolves when the next attempt is due after so many failures in a row, and at the signal. */
+/** Waits for the back-off after this many consecutive failures, or until the signal is aborted. */
 export async function pauseAfter (failures: number, stop: AbortSignal): Promise<void> {
   await sleep(backOffMs(backOff, failures, cryptoRandom), stop)
 }
 
-/** Repeats an attempt for as long as brokers are away. @throws any other error, and the last one after the signal */
+/**
+ * Retries `attempt` for as long as the brokers are unavailable.
+ * @throws any other error, or the last error once the signal is aborted
+ */
 export async function outlastOutage<T> (
   attempt: () => Promise<T>,
   onError: FailurePolicyOptions['onError'],
@@ -103,12 +109,15 @@ export async function outlastOutage<T> (
 
 const errorOf = (failure: unknown): unknown => failure instanceof PassingFailure ? failure.error : failure
 
-/** Brokers may do it later. A transaction that the work runs, and that takes too long, is a failure of the work. */
+/** Whether an error is transient. The timeout of a transaction that the handler runs counts as a handler failure. */
 const isPassing = (error: unknown): error is RingMQError =>
   error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' &&
   (error.canRetry || error.code === 'OUTCOME_UNKNOWN')
 const missingTopicCodes: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'])
-/** Kafka's protocol calls a missing topic retriable too, but waiting does not bring a deleted one back. */
+/**
+ * Whether an error means that brokers are unavailable. Kafka's protocol also treats a missing topic as retriable, but
+ * waiting does not bring back a deleted topic.
+ */
 export const isOutage = (error: unknown): boolean => isPassing(error) && !missingTopicCodes.has(error.code)
 const finalCodes: ReadonlySet<string> = new Set([
   'PRODUCER_FENCED',

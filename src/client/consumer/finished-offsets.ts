@@ -1,13 +1,13 @@
 /**
- * Messages that are finished although an earlier one of their partition is not. A committed offset cannot express that,
- * so its metadata lists them, and the next owner of the partition skips them.
+ * Tracks messages that are finished although an earlier message of their partition is not. A committed offset cannot
+ * express that, so its metadata lists them, and the next owner of the partition skips them.
  *
  * ```
- *  offset   17 waits   18 done   19 done   20 waits   21 done
+ *  offset   17 open   18 done   19 done   20 open   21 done
  *  commit   17, with "ringmq-done=17:1,2,1,1": from 17 on, 1 is open, 2 are done, 1 is open, 1 is done
  * ```
  *
- * A list that is lost, cut short or ignored, as by other clients, only makes messages come again.
+ * If the list is lost, truncated or ignored (as other clients do), the only effect is that messages are redelivered.
  */
 import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
@@ -18,20 +18,20 @@ interface Range {
   end: number
 }
 
-/** Brokers take 4,096 bytes of metadata, and a retrying consumer puts its mark in front. */
+/** Brokers accept 4,096 bytes of metadata, and a retrying consumer needs some of them for its start mark. */
 const listBytesMax = 4000
 const listPattern = /(?:^| )ringmq-done=(\d{1,16}):([\d,]+)$/
 
 export const partitionName = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`
 
 export class FinishedOffsets {
-  /** By partition, in any order. */
+  /** The finished ranges of each partition, unsorted. */
   readonly #ranges = new Map<string, Range[]>()
 
   constructor (committed: Iterable<NextOffset> = []) {
     for (const next of committed) {
       const [, base, lengths] = listPattern.exec(next.metadata ?? '') ?? []
-      // A tool that moves the offset and keeps the metadata wants the messages to be read.
+      // Ignore the list if a tool has moved the offset but kept the metadata: those messages should be read again.
       if (Number(base) === next.offset) this.#ranges.set(partitionName(next), rangesOf(next.offset, lengths!))
     }
   }
@@ -52,12 +52,12 @@ export class FinishedOffsets {
     this.#ranges.set(name, ranges)
   }
 
-  /** Forgets all, so that these messages come again. */
+  /** Forgets all finished messages, so that they are redelivered. */
   clear (): void {
     this.#ranges.clear()
   }
 
-  /** Returns the offset with the list of what is finished behind it, and forgets what lies before it. */
+  /** Returns the offset with the finished messages after it listed in its metadata, and forgets those before it. */
   listedIn (next: NextOffset): NextOffset {
     const name = partitionName(next)
     const ranges = merged(this.#ranges.get(name) ?? [], next.offset)
@@ -88,7 +88,7 @@ function rangesOf (base: number, text: string): Range[] {
   return ranges
 }
 
-/** Returns the parts from `from` on, in order and apart from each other. */
+/** Returns the parts of the ranges from `from` on, sorted and merged. */
 function merged (ranges: readonly Range[], from: number): Range[] {
   const apart: Range[] = []
   for (const { start, end } of ranges.filter(({ end }) => end > from).sort((a, b) => a.start - b.start)) {

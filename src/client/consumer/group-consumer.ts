@@ -1,4 +1,4 @@
-/** What all consumers of groups have in common: their lifecycle, their partitions, and control over those. */
+/** The base class of all group consumers: lifecycle, assignment, and pausing and seeking. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -17,7 +17,7 @@ export abstract class GroupConsumer {
   protected readonly options: ConsumerLoopOptions
   readonly #runs: Runs
   readonly #load: () => Promise<OpenClient>
-  /** One for each call that runs, once it has partitions. */
+  /** The assignment of each running call that has joined the group. */
   readonly #assignments = new Set<Assignment>()
 
   /** @internal */
@@ -41,14 +41,17 @@ export abstract class GroupConsumer {
     }
   }
 
-  /** Returns the partitions that this consumer has now; none before it has joined the group. */
+  /**
+   * Returns the partitions that are currently assigned to this consumer. The list is empty until it joins the group.
+   */
   getAssignment (): AssignedTopic[] {
     return Array.from(this.#assignments, ({ generation }) => generation.topics).flat()
   }
 
   /**
-   * Hands out no further messages of a partition, of a topic, or of any, until {@link resume} is called. The consumer
-   * stays in its group, and the pause outlasts rebalances. Other partitions go on when the running handlers have ended.
+   * Stops delivering messages from a partition, a topic, or all topics until {@link resume} is called. The consumer
+   * stays in its group, and the pause survives rebalances. Other partitions continue once the running handlers have
+   * finished.
    *
    * @example consumer.pause('orders')
    */
@@ -56,18 +59,18 @@ export abstract class GroupConsumer {
     this.#setPaused(true, topic, partition)
   }
 
-  /** Hands out messages of a partition, of a topic, or of all topics again. */
+  /** Resumes delivery from a partition, a topic, or all topics. */
   resume (topic?: string, partition?: number): void {
     this.#setPaused(false, topic, partition)
   }
 
   /**
-   * Goes on elsewhere in a partition, when the running handlers have ended. Unless the program commits by itself, the
-   * new offset is committed then. Handlers and `onAssigned` may await this.
+   * Moves to another position in a partition once the running handlers have finished. The new offset is then committed,
+   * unless commits are manual. It is safe to await this method in a handler or in `onAssigned`.
    *
-   * @param to  the offset of the next message, or a place as for readers
-   * @throws RingMQError  NOT_ASSIGNED: the partition does not belong to this consumer now.
-   *                      OFFSET_OUT_OF_RANGE: the offset is beyond the end of the partition
+   * @param to  the offset of the next message, or a position as for a reader's `from` option
+   * @throws RingMQError  NOT_ASSIGNED if the partition is not assigned to this consumer, or OFFSET_OUT_OF_RANGE if the
+   *   offset is beyond the end of the partition
    *
    * @example await consumer.seek('orders', 0, { time: new Date('2026-12-01') })
    */
@@ -78,7 +81,7 @@ export abstract class GroupConsumer {
     const find = async (place: Place, isolation: Isolation): Promise<number> =>
       (await findOffsets(router.cluster, topic, [partition], place, isolation)).get(partition)!
     const offset = typeof start === 'number' ? start : await find(start, this.options.isolation)
-    // A fetch beyond the end would start again at the first message.
+    // Reject an offset beyond the end, because fetching it would reset the partition to its first message.
     const end = typeof start === 'number' ? await find('latest', 'read-uncommitted') : offset
     if (offset > end) {
       const message = `partition ${partition} of ${topic} ends at ${end}, before ${offset}`
@@ -89,8 +92,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Hands out no further messages, and resolves when the running handlers have ended, their offsets are committed and
-   * the consumer has left its group. It may be called again, and from within a handler.
+   * Stops delivering messages. It resolves when the running handlers have finished, their offsets are committed and the
+   * consumer has left its group. It is safe to call it more than once, or from within a handler.
    */
   async close (options?: CloseOptions): Promise<void> {
     await this.#runs.close(options)
@@ -100,7 +103,7 @@ export abstract class GroupConsumer {
     await this.close()
   }
 
-  /** Runs one call of the program, which `close` drains. @internal */
+  /** Runs one consuming call, which `close` drains. @internal */
   protected async consume (
     options: RunOptions,
     consume: (client: OpenClient, signals: RunSignals) => Promise<void>

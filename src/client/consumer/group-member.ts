@@ -1,11 +1,12 @@
 /**
- * A member of a consumer group: joins, is given partitions for a generation of the group, and says that it lives until that is over.
+ * A member of a consumer group. It joins, receives its partitions for one generation, and sends heartbeats.
  *
  * ```
- *  join -> JoinGroup: waits for the other members -> the leader divides the partitions -> SyncGroup -> heartbeats … over -> join again
+ *  JoinGroup (waits for the others) -> the leader assigns partitions -> SyncGroup -> heartbeats … -> rejoin
  * ```
  *
- * Heartbeats go on when a generation is over, until the member joins again or leaves: its handlers may still be running.
+ * Heartbeats continue after a generation has ended, until the member rejoins or leaves, because its handlers may still
+ * be running.
  */
 import { setTimeout } from 'node:timers/promises'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -39,17 +40,17 @@ import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 export interface GroupMemberOptions extends SessionOptions {
   readonly group: string
   readonly topics: readonly string[]
-  /** Who joins with the same one takes this member's place at once; null: nobody does. */
+  /** The static member id, or null. A member that joins with the same id replaces this one at once. */
   readonly instanceId: string | null
 }
 
 export interface Generation extends MemberName {
   readonly topics: readonly AssignedTopic[]
-  /** Of these topics when the generation began: all its offsets belong to them. */
+  /** The topic ids at the start of the generation. All offsets of the generation belong to these topics. */
   readonly topicIds: TopicIds
-  /** Aborted as soon as the member has to join again. */
+  /** Aborted as soon as the member has to rejoin. */
   readonly over: AbortSignal
-  /** Aborted when the group has gone on without the member, and refuses its commits. */
+  /** Aborted when the group has moved on without this member, and so rejects its commits. */
   readonly lost: AbortSignal
 }
 
@@ -57,18 +58,18 @@ interface Joined {
   readonly generation: number
   readonly topics: readonly AssignedTopic[]
   readonly topicIds: TopicIds
-  /** What the leader divided: it joins again when there are more partitions. */
+  /** The topics that this member assigned as the group leader. The leader rejoins when they gain partitions. */
   readonly watched: Watched | undefined
 }
 
 const protocol = { type: 'consumer', assignor: 'range' }
-/** How often to look whether a coordinator that has not answered yet still is the coordinator. */
+/** How often a member that waits to join checks whether the coordinator has moved. */
 const moveCheckMs = 5000
-/** A member that stops does not wait longer for its coordinator: its session ends by itself. */
+/** The longest wait for LeaveGroup. If the request fails, the session expires by itself. */
 const leaveMsMax = 5000
 const rejoinPauseMs = 100
 const commitVersions = { byName: 8, byId: 10 }
-/** The member has lost its partitions, or is about to. */
+/** The errors which mean that the member has lost its partitions, or is about to. */
 const generationErrors: ReadonlySet<string> = new Set([
   'REBALANCE_IN_PROGRESS',
   'ILLEGAL_GENERATION',
@@ -84,7 +85,7 @@ export class GroupMember {
   readonly #coordinator: Coordinator
   #memberId = ''
   #session: GroupSession | undefined
-  /** Whether the broker at the other end takes commits by topic id. */
+  /** Whether the broker of each connection accepts commits by topic id. */
   readonly #takesIds = new WeakMap<Connection, boolean>()
 
   constructor (cluster: Cluster, options: GroupMemberOptions) {
@@ -93,7 +94,10 @@ export class GroupMember {
     this.#coordinator = new Coordinator(cluster, 'group', options.group)
   }
 
-  /** Resolves when the next generation begins, which can take as long as other members work; undefined at the signal. */
+  /**
+   * Joins the group, which can take as long as the handlers of other members run.
+   * @returns the new generation, or undefined if the signal is aborted
+   */
   async join (stop: AbortSignal): Promise<Generation | undefined> {
     this.#session?.end()
     while (!stop.aborted) {
@@ -117,22 +121,27 @@ export class GroupMember {
     return undefined
   }
 
-  /** Ends the present generation, as a request was refused with an error for which {@link isGenerationError} holds. */
+  /**
+   * Ends the current generation after a request was rejected with an error that satisfies {@link isGenerationError}.
+   */
   lose (rejection: BrokerError): void {
     this.#session?.lose(rejection)
   }
 
-  /** Only the lookups end at the deadline of a retry: a join that was abandoned would go on beside the next one. */
+  /**
+   * Finds the coordinator and joins. Only the lookups are abandoned at the retry deadline, because an abandoned join
+   * would keep running alongside the next one.
+   */
   async #joinAtCoordinator (stop: AbortSignal): Promise<Joined> {
     const cluster = this.#cluster
     return await retrying(cluster.timeoutMs, async inTime => {
       const { id } = await inTime(coordinatorOf(cluster, 'group', this.#options.group))
-      await inTime(cluster.brokers()) // it may have joined since these were asked for
+      await inTime(cluster.brokers()) // the coordinator may be missing from the cached broker list
       return await this.#joinAt(id, stop)
     }, error => !stop.aborted && isRetriable(error))
   }
 
-  /** The answers wait for other members: so this has a connection of its own. */
+  /** Joins on a dedicated connection, because JoinGroup and SyncGroup block until the other members arrive. */
   async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
     const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.responseTimeoutMs)
     const moved = new AbortController()
@@ -148,7 +157,7 @@ export class GroupMember {
     }
   }
 
-  /** Rejects when another broker coordinates the group, as when this one hangs. */
+  /** Rejects when another broker has become the coordinator, for example because `node` is frozen. */
   async #untilMoved (node: number, signal: AbortSignal): Promise<never> {
     for (;;) {
       await setTimeout(moveCheckMs, undefined, { signal })
@@ -220,11 +229,15 @@ export class GroupMember {
     }
   }
 
-  /** The committed offsets, also of transactions that are just being committed. Partitions without one are left out. */
+  /**
+   * Returns the committed offsets, after waiting for transactional commits in progress. Partitions without an offset
+   * are left out.
+   */
   async offsets ({ topics, topicIds }: Generation): Promise<NextOffset[]> {
     const requested = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
     return await this.#coordinator.request(async connection => {
-      // The request has only names: a coordinator that is behind would answer for an earlier topic.
+      // OffsetFetch names topics without ids, so a coordinator with stale metadata would return the offsets of a
+      // deleted topic of the same name.
       await deletedTopics(this.#cluster, connection, topicsOf(topics), topicIds)
       const response = await connection.request(offsetFetch, 7, {
         groupId: this.#options.group,
@@ -242,8 +255,8 @@ export class GroupMember {
   }
 
   /**
-   * Offsets of a topic that was deleted are left out: brokers would have deleted them with it.
-   * @throws BrokerError  {@link isGenerationError}, if the member has lost its partitions
+   * Commits offsets. Those of a deleted topic are dropped, as the brokers would have deleted them with the topic.
+   * @throws BrokerError  an error that satisfies {@link isGenerationError} if the member has lost its partitions
    */
   async commit (
     { group: groupId, memberId, instanceId, generation, topicIds }: Generation,
@@ -256,7 +269,8 @@ export class GroupMember {
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.request(async connection => {
         const isById = await this.#commitsById(connection)
-        // A refusal alone does not say that a topic is deleted: the coordinator may not have heard of it yet.
+        // A rejection alone does not prove that a topic was deleted, because the coordinator may not know the topic
+        // yet.
         if (!isById || attempts++ > 0) {
           const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
           topics = topics.filter(({ name }) => !deleted.includes(name))
@@ -292,7 +306,10 @@ export class GroupMember {
     return this.#takesIds.get(connection)!
   }
 
-  /** The others get its partitions at once. If the coordinator cannot be told, they get them when the session ends. */
+  /**
+   * Leaves the group, so that the partitions are reassigned at once. If the coordinator is unreachable, they are
+   * reassigned when the session expires.
+   */
   async leave (): Promise<void> {
     this.#session?.end()
     if (this.#memberId === '') return

@@ -1,4 +1,4 @@
-/** Sends a member's heartbeats for one generation, and tells when the generation is over or the member has lost it. */
+/** Sends a member's heartbeats for one generation, and signals when the generation ends or the member is evicted. */
 import { systemClock } from '../../base/clock.ts'
 import { heartbeat } from '../../protocol/apis/heartbeat.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -7,7 +7,7 @@ import { Coordinator } from '../cluster/coordinator.ts'
 import { RingMQError } from '../errors/error.ts'
 import { sleep } from '../timers.ts'
 
-/** The topics that the leader of a group has divided. It joins again when they get more partitions. */
+/** The topics that the group leader has assigned. The leader rejoins when their partition count changes. */
 export interface Watched {
   readonly topics: readonly string[]
   readonly partitionCount: number
@@ -21,20 +21,20 @@ export interface MemberName {
 }
 
 export interface SessionOptions {
-  /** Without a heartbeat for so long the member counts as dead. */
+  /** The session timeout: the coordinator evicts a member that sends no heartbeat for this long. */
   readonly sessionMs: number
-  /** How long the others wait for it when a new generation begins. */
+  /** The rebalance timeout: how long the group waits for this member to rejoin. */
   readonly rebalanceMs: number
-  /** Told when the member loses its session. It never throws. */
+  /** Called when the member loses its session. It never throws. */
   readonly onError: (error: unknown) => void
 }
 
 const heartbeatsASession = 10
-/** Only the response to a heartbeat tells of a rebalance, so a long session must not make them rare. */
+/** A member learns of a rebalance only from a heartbeat response, so a long session must not make heartbeats rare. */
 const intervalMsMax = 3000
-/** A silent coordinator leaves time to find the next one within the session. */
+/** A heartbeat times out after a fraction of the session, which leaves time to find a new coordinator. */
 const attemptsASession = 3
-/** How often the leader looks whether a topic has got more partitions. */
+/** How often the group leader checks whether partitions were added. */
 const growthCheckMs = 30_000
 
 export class GroupSession {
@@ -69,7 +69,7 @@ export class GroupSession {
     this.#cluster.close()
   }
 
-  /** The coordinator has refused a request of this generation. */
+  /** Ends the session because the coordinator has rejected a request of this generation. */
   lose (rejection: BrokerError): void {
     if (this.#ended.signal.aborted) return
     const { sessionMs, rebalanceMs, onError } = this.#options
@@ -102,7 +102,8 @@ export class GroupSession {
       } catch (error) {
         if (!(error instanceof BrokerError) || error.canRetry) {
           if (this.over.aborted || systemClock.monotonicMs() - heardAtMs < sessionMs) continue
-          // Others may have the partitions by now. Or they do not, as a new coordinator starts all sessions again.
+          // The partitions may have been reassigned. That is not certain, because a new coordinator restarts all
+          // session timers.
           onError(
             new RingMQError(
               'TIMEOUT',

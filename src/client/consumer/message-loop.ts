@@ -1,9 +1,9 @@
 /**
- * Gives messages to a loop of the program, one by one. Each is done when the loop asks for the next.
+ * Feeds a program's `for await` loop one message at a time. A message is done when the loop requests the next one.
  *
  * ```
- *  the reading:  portion ------------------------------------> all done, or others want the partitions -> portion …
- *  the program:          next() -> message, next() -> message …
+ *  the consumer:  batch ------------------------------------> all done, or a rebalance -> batch …
+ *  the program:         next() -> message, next() -> message …
  * ```
  */
 import type { Reading, ReadingWork } from './consumer-loop.ts'
@@ -13,7 +13,7 @@ import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import type { Offer, Pull } from './pull.ts'
 
-/** What a loop may go through, until the partitions are wanted by others. */
+/** A batch that the program's loop iterates over, unless a rebalance interrupts it. */
 export interface LoopBatch {
   readonly messages: readonly TrackedMessage[]
   readonly batch: MessageBatch
@@ -23,7 +23,7 @@ export interface LoopBatch {
 export class LoopWork implements ReadingWork {
   readonly progress: OffsetProgress
   readonly turns: EventLoopTurns
-  /** As the signal of the reading, which costs more than a message to ask. */
+  /** Caches `reading.over.aborted`, because reading the signal costs more than delivering a message. */
   isOver = false
   readonly #over: AbortSignal
   readonly #offer: Offer<LoopBatch>
@@ -50,16 +50,18 @@ export class LoopWork implements ReadingWork {
 export class MessageLoop {
   readonly #pull: Pull<LoopBatch>
   #batch: LoopBatch | undefined
-  /** In the portion, of the message that the program works on. */
+  /** The index in the batch of the message that the program is processing. */
   #at = -1
-  /** For another one. */
+  /** The wait for the next batch, while it is in progress. */
   #nextBatch: Promise<LoopBatch | undefined> | undefined
 
   constructor (pull: Pull<LoopBatch>) {
     this.#pull = pull
   }
 
-  /** The next message, if it is at hand: promises cost more than messages. */
+  /**
+   * Returns the next message if one is buffered. This path is synchronous because a promise costs more than a message.
+   */
   ready (): ConsumedMessage | undefined {
     return this.#batch === undefined || this.#batch.work.turns.isDue() ? undefined : this.#advance()
   }
@@ -73,10 +75,10 @@ export class MessageLoop {
     return undefined
   }
 
-  /** undefined: there are no more. */
+  /** Waits for the next message, or returns undefined when the loop has ended. */
   async next (): Promise<ConsumedMessage | undefined> {
     if (this.#batch?.work.turns.isDue() === true) await this.#batch.work.turns.next()
-    while (this.#nextBatch !== undefined) await this.#nextBatch // somebody asks for several at once
+    while (this.#nextBatch !== undefined) await this.#nextBatch // next() was called concurrently
     for (;;) {
       const message = this.#advance()
       if (message !== undefined) return message

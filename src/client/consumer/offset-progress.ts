@@ -1,9 +1,9 @@
 /**
- * Knows how far the work on each partition has come, commits that, and bounds how far it gets ahead of a message that takes long.
+ * Tracks and commits the progress in each partition, and bounds how far processing may run ahead of a slow message.
  *
  * ```
- *  done  done  under way  done  done  waiting  ->  the feed
- *              ^ committed up to here: whoever comes next begins with it
+ *  done  done  in flight  done  done  waiting  ->  the feed
+ *              ^ the committed offset: the next owner starts here
  * ```
  */
 import type { Reading } from './consumer-loop.ts'
@@ -14,11 +14,11 @@ import { sleep } from '../timers.ts'
 export interface TrackedMessage {
   readonly message: ConsumedMessage
   readonly partition: PartitionProgress
-  /** Counts the partition's messages. */
+  /** The message's sequence number within its partition, counted from the start of this reading. */
   readonly number: number
   isDone: boolean
   next: TrackedMessage | undefined
-  /** For work that keeps only some messages of a partition in order. */
+  /** The next message that must be processed after this one. Only `OrderedWork` uses it. */
   nextInSequence: TrackedMessage | undefined
 }
 
@@ -26,29 +26,29 @@ interface PartitionProgress {
   readonly name: string
   readonly topic: string
   readonly partition: number
-  /** Of the messages that were taken, the first that is not done, and the last; undefined: all are done. */
+  /** The first unfinished message and the last message taken from the feed. Both are undefined if all are done. */
   first: TrackedMessage | undefined
   last: TrackedMessage | undefined
-  /** Messages that were taken. */
+  /** The number of messages taken from the feed. */
   count: number
-  /** Behind them. */
+  /** The offset after the last message taken from the feed. */
   end: number
   isPaused: boolean
 }
 
-/** Requests cost brokers something: progress is gathered for so long. */
+/** Progress is accumulated for this long before a commit, to limit the load on the coordinator. */
 const gatherMs = 100
 
 export class OffsetProgress {
   readonly #reading: Reading
   readonly #aheadMax: number
   readonly #partitions = new Map<string, PartitionProgress>()
-  /** Those that have come further since the last commit. */
+  /** The partitions that have advanced since the last commit. */
   readonly #moved = new Set<PartitionProgress>()
   #committing: Promise<void> | undefined
   #isFinished = false
 
-  /** @param aheadMax  a partition is paused when so many messages follow the first that is not done */
+  /** @param aheadMax  a partition is paused when this many messages follow its first unfinished one */
   constructor (reading: Reading, aheadMax: number) {
     this.#reading = reading
     this.#aheadMax = aheadMax
@@ -100,7 +100,7 @@ export class OffsetProgress {
     while (partition.first?.isDone === true) {
       const done: TrackedMessage = partition.first
       partition.first = done.next
-      done.next = undefined // an old message would keep young ones in memory
+      done.next = undefined // otherwise an old message would keep newer ones from being collected
     }
     if (partition.first === undefined) partition.last = undefined
     if (partition.isPaused) this.#pace(partition)
@@ -142,7 +142,7 @@ export class OffsetProgress {
     this.#committing = undefined
   }
 
-  /** Resolves when all progress is committed, also that of messages behind one that is not done. */
+  /** Resolves when all progress is committed, including finished messages that follow an unfinished one. */
   async finish (): Promise<void> {
     this.#isFinished = true
     for (const partition of this.#partitions.values()) {

@@ -1,8 +1,8 @@
 /**
- * Has many messages worked on at once, and those that belong together in their order.
+ * Processes many messages concurrently, while keeping those of the same partition or key in order.
  *
  * ```
- *  portion -> a sequence for each partition or key: one message of it at a time -> done: its offset counts
+ *  batch -> one sequence per partition or key, one message of each at a time -> done: the offset can be committed
  * ```
  */
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
@@ -13,23 +13,23 @@ import { FinalFailure, FailurePolicy, type FailurePolicyOptions } from './failur
 import { untilAborted } from '../timers.ts'
 
 export interface OrderOptions {
-  /** Most messages under way. */
+  /** The maximum number of messages in flight. */
   readonly concurrency: number
   readonly orderBy: 'partition' | 'key'
 }
 
 export interface OrderedWorkOptions extends OrderOptions, FailurePolicyOptions {
-  /** Most messages that are taken at once. */
+  /** The maximum number of messages in one batch. */
   readonly messagesMax: number
 }
 
-/** The work of `consumer.forEach`: the message counts as done when it resolves. */
+/** The handler of `consumer.forEach`. The message counts as processed when it resolves. */
 export type MessageWorker<Key = Buffer, Value = Buffer> = (
   message: ConsumedMessage<Key, Value>,
   context: WorkContext
 ) => unknown
 
-/** A linked list of the messages that are not done: shifting an array would cost more than a fast handler. */
+/** A linked list of unfinished messages. Shifting an array would cost more than a fast handler. */
 interface Sequence {
   readonly name: string
   first: TrackedMessage
@@ -41,12 +41,12 @@ export class OrderedWork implements ReadingWork {
   readonly #options: OrderedWorkOptions
   readonly #work: MessageWorker
   readonly #progress: OffsetProgress
-  /** Those with messages that wait or are under way. */
+  /** The sequences that have messages waiting or in flight. */
   readonly #sequences = new Map<string, Sequence>()
-  /** Those whose next message may begin. */
+  /** The sequences whose next message can be started. */
   readonly #ready: Sequence[] = []
   #workers = 0
-  /** As the signal of the reading, which costs more than a message to ask. */
+  /** Caches `reading.over.aborted`, because reading the signal costs more than delivering a message. */
   #isOver = false
   #whenIdle = (): void => {}
 
@@ -74,13 +74,13 @@ export class OrderedWork implements ReadingWork {
     while (this.#workers < this.#options.concurrency && this.#ready.length > 0) this.#workOn()
   }
 
-  /** Messages without a key have no order among them. */
+  /** Returns the name of a message's sequence. When ordering by key, each message without a key has its own. */
   #nameOf ({ partition: { name }, message: { offset, key } }: TrackedMessage): string {
     if (this.#options.orderBy === 'partition') return name
     return key === null ? `${name}/${offset}` : `${name}:${key.toString('latin1')}`
   }
 
-  /** As long as something is ready. */
+  /** Runs one worker, which processes messages for as long as a sequence is ready. */
   async #workOn (): Promise<void> {
     const { context, turns } = this.#reading
     this.#workers++
@@ -91,7 +91,7 @@ export class OrderedWork implements ReadingWork {
       try {
         await this.#work(tracked.message, context)
       } catch (error) {
-        if (!await this.#repeat(tracked.message, error)) break // what follows it has to wait, and the reading ends
+        if (!await this.#repeat(tracked.message, error)) break // the reading is ending
       }
       this.#progress.done(tracked)
       sequence = this.#nextAfter(sequence)
@@ -99,20 +99,20 @@ export class OrderedWork implements ReadingWork {
     if (--this.#workers === 0) this.#whenIdle()
   }
 
-  /** Drops the first message of a sequence. @returns the sequence whose turn it is */
+  /** Drops the first message of a sequence. @returns the sequence to process next */
   #nextAfter (sequence: Sequence): Sequence | undefined {
     const { first: done } = sequence
     if (done.nextInSequence === undefined) this.#sequences.delete(sequence.name)
     else {
       sequence.first = done.nextInSequence
-      done.nextInSequence = undefined // an old message would keep young ones in memory
+      done.nextInSequence = undefined // otherwise an old message would keep newer ones from being collected
       if (this.#ready.length === 0) return sequence
       this.#ready.push(sequence)
     }
     return this.#ready.shift()
   }
 
-  /** Returns true when the work for the message has succeeded after all. */
+  /** Retries a failed message, and returns true if the handler eventually succeeds. */
   async #repeat (message: ConsumedMessage, error: unknown): Promise<boolean> {
     const { over, feed, context } = this.#reading
     const failurePolicy = new FailurePolicy(this.#options)

@@ -1,12 +1,14 @@
-/** What a program has asked of a consumer's partitions with `pause`, `resume` and `seek`. It outlasts rebalances. */
+/** Holds the `pause`, `resume` and `seek` requests for a consumer's partitions. This state survives rebalances. */
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { NextOffset } from './consumed-message.ts'
 
 export class PartitionControl {
-  /** Whether it is paused, by `TOPIC/PARTITION`, `TOPIC/`, or the empty text for all. The longest key decides. */
+  /**
+   * The pause states, keyed by `TOPIC/PARTITION`, `TOPIC/`, or the empty string for all. The most specific key wins.
+   */
   readonly #pauses = new Map<string, boolean>()
-  /** Topics that are paused together with another one. */
+  /** Maps a topic to the topic whose pause state it follows. */
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
   /** Called after each change. */

@@ -1,5 +1,6 @@
 /**
- * Lets a program ask for what a loop has, one thing after the other. What it was given counts as done when it asks for the next.
+ * Adapts the consumer loop, which pushes values, to a program that pulls them. A value counts as done when the program
+ * requests the next one.
  *
  * ```
  *  the loop:     offer(a) ------------------> done, offer(b) ----------
@@ -10,7 +11,7 @@ export type Offer<T> = (value: T, until: AbortSignal) => Promise<Outcome>
 
 type Outcome = typeof notDone | undefined
 
-/** What work returns that did not happen, and did not fail either. */
+/** The result of a handler that neither processed its messages nor failed. */
 export const notDone = Symbol('not done')
 
 export type Follow<T> = (value: T, done: () => Promise<Outcome>) => Promise<Outcome>
@@ -20,16 +21,16 @@ export class Pull<T> {
   readonly #follow: Follow<T>
   readonly #stop = new AbortController()
   #running: Promise<void> | undefined
-  /** Those who wait for something, the first one first. */
+  /** The resolvers of the waiting {@link take} calls, oldest first. */
   readonly #takers: Array<(value: T | undefined) => void> = []
-  /** Ends the loop's wait for what the program works on. */
+  /** Ends the loop's wait for the value that the program is processing. */
   #settleCurrent: ((outcome: Outcome) => void) | undefined
   #hasEnded = false
   #wake = (): void => {}
 
   /**
-   * @param loop    begins with the first {@link take}
-   * @param follow  is told what the program works on, and waits until it is done
+   * @param loop    is started by the first {@link take}
+   * @param follow  wraps the wait for the program to finish a value, for example in a tracing span
    */
   constructor (
     loop: (offer: Offer<T>, stop: AbortSignal) => Promise<void>,
@@ -43,14 +44,17 @@ export class Pull<T> {
     return this.#hasEnded
   }
 
-  /** Resolves with undefined at the signal, and when the loop has ended. @throws what the loop failed with */
+  /**
+   * Returns the next value, or undefined if the signal is aborted or the loop has ended.
+   * @throws the error that ended the loop
+   */
   async take (until?: AbortSignal): Promise<T | undefined> {
     this.#settle(undefined)
     if (this.#running === undefined && !this.#hasEnded) {
       this.#running = this.#loop(async (value, until) => await this.#offer(value, until), this.#stop.signal).finally(
         () => this.end()
       )
-      this.#running.catch(() => {}) // whoever asks next hears of it
+      this.#running.catch(() => {}) // the next take() throws the error
     }
     const value = this.#hasEnded ? undefined : await this.#next(until)
     if (value === undefined && this.#hasEnded) await this.#running
@@ -69,14 +73,17 @@ export class Pull<T> {
     })
   }
 
-  /** Resolves when the value is done, or nobody took it before the signal, or the program will not go on. */
+  /**
+   * Resolves when the program has finished the value. The result is `notDone` if the signal is aborted before the value
+   * is taken, or if the program stops.
+   */
   async #offer (value: T, until: AbortSignal): ReturnType<Offer<T>> {
     while (this.#takers.length === 0) {
       if (this.#hasEnded || until.aborted) return notDone
       await this.#waitForTaker(until)
     }
     this.#takers.shift()!(value)
-    if (this.#takers.length > 0) return // the next one is asked for already
+    if (this.#takers.length > 0) return // the program has already requested the next value
     const done = new Promise<Outcome>(resolve => {
       this.#settleCurrent = resolve
     })
@@ -99,7 +106,7 @@ export class Pull<T> {
     settleCurrent?.(outcome)
   }
 
-  /** Nothing is given out any more. What the program works on does not count as done. */
+  /** Stops handing out values. The value that the program is processing does not count as done. */
   end (): void {
     this.#hasEnded = true
     for (const resolve of this.#takers.splice(0)) resolve(undefined)
@@ -107,7 +114,7 @@ export class Pull<T> {
     this.#wake()
   }
 
-  /** Ends the loop, and resolves when it has. */
+  /** Stops the loop, and resolves when it has ended. */
   async leave (): Promise<void> {
     this.#stop.abort()
     this.end()

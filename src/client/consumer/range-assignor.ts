@@ -1,14 +1,17 @@
-/** Divides the partitions of each topic among the members that read it, in ranges: as `range` of other clients does, so that a group can have both. */
+/**
+ * Divides the partitions of each topic into ranges among its subscribers. It matches the `range` assignor of other
+ * Kafka clients, so a group can mix clients.
+ */
 import type { AssignedTopic } from './assignment.ts'
 
 export interface Subscriber {
   readonly id: string
-  /** The same after a restart: so the member gets the same partitions again. */
+  /** The static member id. It survives a restart, so the member gets the same partitions again. */
   readonly instanceId: string | null
   readonly topics: readonly string[]
 }
 
-/** @param partitionCounts  of each topic that exists */
+/** @param partitionCounts  the number of partitions of each existing topic */
 export function assignRanges (
   members: readonly Subscriber[],
   partitionCounts: ReadonlyMap<string, number>
@@ -18,7 +21,7 @@ export function assignRanges (
   for (const [topic, count] of partitionCounts) {
     const readers = sorted.filter(({ topics }) => topics.includes(topic))
     const share = Math.floor(count / readers.length)
-    /** The first ones get one more. */
+    /** The number of members that get one extra partition. */
     const rest = count % readers.length
     let next = 0
     for (const [i, { id }] of readers.entries()) {
@@ -29,7 +32,7 @@ export function assignRanges (
   return assigned
 }
 
-/** Static members first. */
+/** Sorts static members first, and then by id. */
 function byName (a: Subscriber, b: Subscriber): number {
   if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
   const [nameOfA, nameOfB] = [a.instanceId ?? a.id, b.instanceId ?? b.id]

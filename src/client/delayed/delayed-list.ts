@@ -1,4 +1,4 @@
-/** Lists the pending messages of a topic: pages of all its partitions, put in the order in which they are due. */
+/** Lists the pending messages of a topic by merging pages from all its partitions in order of due time. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
@@ -16,7 +16,7 @@ export interface PartitionTotals
   readonly partition: number
 }
 
-/** Milliseconds since 1970; `untilMs` is exclusive, -1: no end. */
+/** A range of due times in milliseconds since 1970. `untilMs` is exclusive, and -1 means no upper bound. */
 export interface DueRange {
   readonly fromMs: number
   readonly untilMs: number
@@ -27,17 +27,17 @@ interface Listing {
   /** Where the next page begins. */
   fromMs: number
   afterOffset: number
-  /** Of the last page, by due time. */
+  /** The rows of the latest page that have not been yielded yet, sorted by due time. */
   rows: PendingRow[]
   isLast: boolean
 }
 
-/** Messages in memory, over all partitions. */
+/** The target for the number of messages held in memory, summed over all partitions. */
 const listedMax = 10_000
 const pageMin = 10
 const pageMax = 1000
 
-/** The listings and counts of a client. Each step is a call that `close` waits for. */
+/** Lists and counts delayed messages for a client. Each step is admitted as a call, so `close` waits for it. */
 export class DelayedReports {
   readonly #router: TopicRouter
   readonly #admission: Admission
@@ -51,7 +51,7 @@ export class DelayedReports {
     const router = this.#router
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
-      // The program may leave its loop at any message, so nothing is held between two of them.
+      // The program may leave its loop at any message, so no admission is held between two messages.
       const { done, value } = await this.#admit(async () => {
         messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
         return await messages.next()
@@ -75,7 +75,7 @@ export class DelayedReports {
   }
 }
 
-/** Counts of each partition. */
+/** Returns the message counts of each partition. */
 export async function partitionTotals (router: TopicRouter, topic: KnownTopic): Promise<PartitionTotals[]> {
   return await Promise.all(topic.partitions.map(async ({ index }) => {
     const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await request(
@@ -90,7 +90,7 @@ export async function partitionTotals (router: TopicRouter, topic: KnownTopic): 
   }))
 }
 
-/** Adds up the counts of a topic's partitions, or of those of all topics. */
+/** Adds up the counts of all partitions of one topic, or of all topics. */
 async function delayedStats (router: TopicRouter, name: string | undefined): Promise<DelayedStats> {
   const { cluster } = router
   const all = name !== undefined
@@ -154,7 +154,7 @@ export async function* listDelayed (
         if (last !== undefined) [listing.fromMs, listing.afterOffset] = [last.dueMs, last.offset]
       })
     )
-    // No page that is still to come has anything that is due before that.
+    // No later page can contain a message that is due before this time.
     const knownMs = open.reduce((least, { fromMs, isLast }) => isLast ? least : Math.min(least, fromMs), Infinity)
     const known = open.flatMap(listing => {
       const later = listing.rows.findIndex(({ dueMs }) => dueMs > knownMs)

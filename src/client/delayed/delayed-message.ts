@@ -1,51 +1,55 @@
-/** A delayed message as users name it, and what they are told of it. */
+/** The public types that identify and describe delayed messages. */
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 
-/** Names a delayed message by the id that its program gave it. */
+/** Identifies a delayed message by the idempotency key (`ownId`) that it was sent with. */
 export interface OwnName {
   readonly topic: string
   readonly ownId: string
 }
-/** Its id, or its topic and own id. */
+/** Identifies a delayed message, either by its id or by its topic and `ownId`. */
 export type MessageName = string | OwnName
 
-/** What the broker knows of a delayed or half message. */
+/** The state of a delayed or half message, as the broker reports it. */
 export interface DelayedMessage {
-  /** Its id; null for an own id that no message has. */
+  /** The message id, or null if no message has the requested `ownId`. */
   readonly id: string | null
-  /** The id that its program gave it; null if it gave none. */
+  /** The idempotency key that the message was sent with, or null if it has none. */
   readonly ownId: string | null
-  /** The topic; null, as the partition, if it was deleted. */
+  /** The message's topic. Both `topic` and `partition` are null if the topic was deleted. */
   readonly topic: string | null
   readonly partition: number | null
   /**
-   * `waiting`, `delivered` or `cancelled`; `ended`: one of the last two, so long ago that the broker has forgotten which; `unknown`: there is no such
-   * message. Of half messages: `prepared` is undecided, `inDoubt` waits for an operator, and `rolledBack` was dropped.
+   * A delayed message is `waiting`, `delivered` or `cancelled`. `ended` means that it was delivered or cancelled so
+   * long ago that the broker has forgotten which, and `unknown` that there is no such message. A half message can also
+   * be `prepared` (undecided), `inDoubt` (waiting for an operator) or `rolledBack` (dropped).
    */
   readonly state: keyof typeof PendingStatus
-  /** When it is to be delivered; null if it is not waiting. */
+  /** When the message will be delivered, or null if it is not waiting. */
   readonly due: Date | null
-  /** Of its key, value and headers; 0 if that is not known any more. */
+  /** The size of the key, value and headers, or 0 if it is no longer known. */
   readonly bytes: number
-  /** Where in the partition consumers find it; null if it is not delivered, or so long ago that this is forgotten. */
+  /**
+   * The offset at which consumers find the message. It is null if the message has not been delivered, or if the broker
+   * has since forgotten the offset.
+   */
   readonly deliveredOffset: number | null
 }
 
-/** Counts of delayed messages. The counts of ended messages restart when a partition gets a new leader. */
+/** Counts of delayed messages. A partition's delivered and cancelled counts restart when it gets a new leader. */
 export interface DelayedStats {
   /** The sum of `pending`, `delivered` and `cancelled`. */
   readonly total: number
-  /** Messages that wait for their time. */
+  /** The number of messages that are waiting for delivery. */
   readonly pending: number
-  /** Their size, together with that of undecided half messages. */
+  /** The total size of the waiting messages and of undecided half messages. */
   readonly pendingBytes: number
   readonly delivered: number
   readonly cancelled: number
-  /** Attempts to deliver that have failed and are repeated. */
+  /** The number of delivery attempts that failed. The broker retries them. */
   readonly failed: number
-  /** When the next message is due; null if none waits. */
+  /** When the next message is due, or null if none is waiting. */
   readonly nextDue: Date | null
 }
 
-/** By the number on the wire. */
+/** The state names, indexed by their number in the protocol. */
 export const stateNames = Object.keys(PendingStatus) as ReadonlyArray<keyof typeof PendingStatus>

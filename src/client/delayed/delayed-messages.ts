@@ -1,4 +1,7 @@
-/** Asks partitions about their delayed and half messages, and changes those. What is asked in one turn of the event loop travels together. */
+/**
+ * Queries and changes delayed and half messages. Calls for the same partition in one turn of the event loop are batched
+ * into one request.
+ */
 import { DelayProblem, delayProblemText } from '../../base/domain/delay-problem.ts'
 import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -33,7 +36,7 @@ interface Target {
 }
 export type PendingRow = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]['messages'][number]
 
-/** Of one request. */
+/** The maximum number of messages in one request. */
 const targetsMax = 1000
 
 export class DelayedMessages {
@@ -52,7 +55,7 @@ export class DelayedMessages {
     this.#admission = admission
   }
 
-  /** Asks about one message, or changes it. @param dueMs  for `reschedule` */
+  /** Queries or changes one message. @param dueMs  the new due time, for `reschedule` */
   async request (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
@@ -77,7 +80,7 @@ export class DelayedMessages {
     }
   }
 
-  /** The partition could not do it for this one message at that moment. */
+  /** Retries the action for a single message that failed with a retriable error. */
   async #retry (
     action: Action,
     topic: KnownTopic,
@@ -97,7 +100,10 @@ export class DelayedMessages {
     return 'ownId' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
   }
 
-  /** Returns undefined if no topic has ids like that. @throws BrokerError  if none has the name */
+  /**
+   * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
+   * @throws BrokerError  if the topic is given by name and does not exist
+   */
   async #findTopic (name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
     return 'ownId' in name
       ? await this.#router.find(name.topic, false)
@@ -140,7 +146,7 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
   }
 }
 
-/** What users are told of a message. */
+/** Converts a row of a response to the public {@link DelayedMessage}. */
 export function describe (
   { id, name }: KnownTopic,
   partition: number,

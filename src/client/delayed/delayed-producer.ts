@@ -1,4 +1,4 @@
-/** What programs do with delayed messages. It checks what they give; the modules that do the work are loaded by the first call. */
+/** The public API for delayed messages. It validates arguments, and the first call loads the implementation. */
 import { delayLevels } from '../../base/domain/delay-levels.ts'
 import {
   allowedDuration,
@@ -29,7 +29,7 @@ import { messageToSendProblem, namedPartition, produceFields } from '../producer
 import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
 import { warnOnce } from '../warnings.ts'
 
-/** A usual delay, by its length or by its number from 1 to 18. */
+/** One of the predefined delays, given by its duration or by its level from 1 to 18. */
 export type DelayLevel =
   typeof delayLevels[number] |
   1 |
@@ -54,8 +54,8 @@ export type DelayLevel =
 /** Options of the calls that send a delayed message. */
 export interface DelayOptions extends CallOptions {
   /**
-   * An id of your own, 1 to 255 bytes: while a message with this id is pending, another one is refused with the code `DUPLICATE_RESOURCE`.
-   * It chooses the partition, in place of the message's `key` and `partition`.
+   * An idempotency key of 1 to 255 bytes. While a message with this key is pending, another one is rejected with the
+   * code `DUPLICATE_RESOURCE`. The key also selects the partition, overriding the message's `key` and `partition`.
    */
   readonly ownId?: string | undefined
 }
@@ -63,45 +63,45 @@ export interface DelayOptions extends CallOptions {
 /** Options of `delayedProducer.list`. */
 export interface ListOptions extends CallOptions {
   readonly topic: string
-  /** Only messages that are due then or later. */
+  /** Lists only messages that are due at or after this time. */
   readonly from?: Moment | undefined
-  /** Only messages that are due before that. */
+  /** Lists only messages that are due before this time. */
   readonly until?: Moment | undefined
 }
 
 /** Options of `delayedProducer.stats`. */
 export interface DelayedStatsOptions extends CallOptions {
-  /** All topics by default. */
+  /** The topic to count; all topics by default. */
   readonly topic?: string | undefined
 }
 
-/** The parts that do the work. */
+/** The lazily loaded implementation of a {@link DelayedProducer}. */
 export interface DelayedParts {
   readonly writer: DelayedWriter
   readonly messages: DelayedMessages
   readonly reports: DelayedReports
 }
 
-/** Sends messages that are delivered later, to any topic. Every failure is a `RingMQError`. */
+/** Sends messages to any topic for later delivery. Every failure is a `RingMQError`. */
 export class DelayedProducer<Key = Bytes, Value = Bytes> {
   readonly #parts: LazyParts<DelayedParts>
   readonly #serializers: AnySerializers | undefined
 
-  /** Programs get theirs from `client.delayedProducer()`. @internal */
+  /** Get an instance from `client.delayedProducer()`. @internal */
   constructor (parts: LazyParts<DelayedParts>, serializers?: AnySerializers) {
     this.#parts = parts
     this.#serializers = serializers
   }
 
-  /** Returns a producer that shares the batches of this one. @internal */
+  /** Returns a producer with these serializers that shares this producer's batches. @internal */
   serializing<K, V> (serializers: AnySerializers | undefined): DelayedProducer<K, V> {
     if (serializers === undefined) return this as DelayedProducer<never, never> as DelayedProducer<K, V>
     return new DelayedProducer(this.#parts, checkSerializers(serializers))
   }
 
   /**
-   * Delivers a message after one of the usual delays, counted from its arrival at the broker.
-   * @returns the message's id, once it is stored
+   * Sends a message for delivery after one of the predefined delays, counted from its arrival at the broker.
+   * @returns the message's id, once the message is stored
    *
    * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
    */
@@ -124,7 +124,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Delivers a message at a time; at once if that has passed.
+   * Sends a message for delivery at a given time. If that time has passed, the message is delivered at once.
    *
    * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
    */
@@ -139,9 +139,10 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Delivers a message after any delay, counted from its arrival at the broker.
+   * Sends a message for delivery after any delay, counted from its arrival at the broker.
    *
-   * @example await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
+   * @example
+   * await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
    */
   produceDelayedAfter (
     message: ProduceMessage<Key, Value, HeaderValue>,
@@ -153,7 +154,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
   }
 
-  /** The same as {@link produceDelayedAt}. */
+  /** An alias of {@link produceDelayedAt}. */
   sendDelayed (
     message: ProduceMessage<Key, Value, HeaderValue>,
     deliveryTime: Moment,
@@ -163,9 +164,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Tells what became of a message.
+   * Returns the current state of a message.
    *
-   * @param message  its id, or its topic and own id
+   * @param message  the message's id, or its topic and `ownId`
    *
    * @example const { state, due } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
    */
@@ -174,7 +175,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Cancels a message. The state in the answer says whether that was possible: `cancelled`, or how it had ended before.
+   * Cancels a message. The returned state is `cancelled` on success, and otherwise says how the message had already
+   * ended.
    *
    * @example const { state } = await delayed.cancel(id)
    */
@@ -183,7 +185,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Gives a message another time. The state in the answer says whether that was possible: `waiting`, or how it had ended before.
+   * Changes a message's delivery time. The returned state is `waiting` on success, and otherwise says how the message
+   * had already ended.
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
@@ -194,7 +197,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Lists the messages of a topic that wait, in the order in which they are due.
+   * Lists the waiting messages of a topic in order of their due time.
    *
    * @example for await (const { id, due } of delayed.list({ topic: 'orders' })) console.log(id, due)
    */
@@ -230,7 +233,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return await unlessAborted(signal, () => this.#parts.use(({ reports }) => reports.stats(topic)))
   }
 
-  /** Not an async function: there may be 100,000 of these a second, and each promise costs. */
+  /** This method is not async, to save a promise on a path that may run 100,000 times a second. */
   #put (
     given: ProduceMessage<Key, Value, HeaderValue>,
     header: Delay['header'],
@@ -291,7 +294,7 @@ const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOp
 const delayOptionNames = ['ownId', 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
-/** A misplaced `ownId` is refused, so it needs no warning. */
+/** The fields that cause no warning. `ownId` is among them because a misplaced one is rejected with an error. */
 const delayedFields = [...produceFields, 'ownId']
 
 const ownIdBytesMax = 255

@@ -1,4 +1,4 @@
-/** Sends the messages of `producer.send` that have a `delay`, and knows which of them have no response yet. */
+/** Sends the messages of `producer.send` that have a `delay`, and tracks those in flight for `flush`. */
 import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'

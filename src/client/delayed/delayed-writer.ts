@@ -1,4 +1,7 @@
-/** Stores messages that are delivered later, or once they are committed, in any topic: in batches for each partition, each message once. */
+/**
+ * Writes delayed and half messages to any topic. It batches them by partition, and uses sequence numbers so that a
+ * retry stores no duplicates.
+ */
 import { systemClock } from '../../base/clock.ts'
 import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
@@ -23,7 +26,7 @@ import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 
 export interface Delay {
-  /** The header that says when, and its value; that of a half message names its transaction. */
+  /** The header that sets the delivery time, or that names the transaction of a half message. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
   readonly ownId: string | undefined
@@ -36,16 +39,19 @@ interface Batch {
 interface Stored {
   readonly idPrefix: string
   readonly baseOffset: number
-  /** Set if nothing was stored because of one message, at this place in the batch. */
+  /** Set if the broker rejected the whole batch because of the message at index `badRecord`. */
   readonly rejection: BrokerError | undefined
   readonly badRecord: number
 }
 
 /** Larger batches are not faster. */
 const batchBytesMax = 1_000_000
-/** If an own id is taken, the others of its batch are sent again: in batches of this size that costs little. */
+/**
+ * The maximum number of idempotency keys in a batch. One duplicate key causes the rest of the batch to be resent, and
+ * this bound keeps that cheap.
+ */
 const ownIdsMax = 500
-/** How often a message is sent again because of others. */
+/** How often a message may be resent because other messages in its batch were rejected. */
 const roundsMax = 2 * ownIdsMax
 
 export class DelayedWriter {
@@ -56,7 +62,7 @@ export class DelayedWriter {
     this.#producer = undefined
   })
   readonly #headers = new HeaderBlock()
-  /** Undefined: the next batch needs a new one, as nobody knows which sequence numbers are taken. */
+  /** The producer id. It is reset to undefined when the client no longer knows which sequence numbers are used. */
   #producer: Promise<ProducerIdentity> | undefined
   readonly #partitioner: Partitioner
   readonly #choice: PartitionChoice
@@ -74,7 +80,11 @@ export class DelayedWriter {
     this.#admission = admission
   }
 
-  /** Resolves when the message is stored. What it holds while it waits is all that a call costs, so that is little. @throws RingMQError */
+  /**
+   * Resolves when the message is stored. The call keeps little state while it waits, because that state is its whole
+   * memory cost.
+   * @throws RingMQError
+   */
   put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
     if (!tracesSends()) return this.putUntraced(message, delay, isPart)
     return traceSend(
@@ -85,15 +95,15 @@ export class DelayedWriter {
     )
   }
 
-  /** As {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
+  /** Like {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
   async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     try {
-      // An own id is unique, and is found again, only in the partition of its hash.
+      // An idempotency key is unique, and can be looked up, only in the partition that it hashes to.
       const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
       let topic = this.#router.get(message.topic)
-      // A topic that seems to lack the partition may have got it since.
+      // If the cached metadata lacks the partition, it may have been added since.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
         topic = await this.#router.find(message.topic, true)
       }
@@ -103,7 +113,7 @@ export class DelayedWriter {
         const index = batch.builder.count - 1
         const { idPrefix, baseOffset, rejection, badRecord } = await response
         if (rejection === undefined) return { id: idPrefix + (baseOffset + index) }
-        // What was refused because of another message goes with the next batch.
+        // A message that was rejected because of another one is resent with the next batch.
         if (badRecord === index || round === roundsMax) throw rejection
       }
     } finally {
@@ -111,7 +121,7 @@ export class DelayedWriter {
     }
   }
 
-  /** Puts a message into the batch that fills, as its last one. */
+  /** Appends a message to the open batch of its partition, and returns that batch. */
   #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): QueuedBatch<Batch, Stored> {
     const { header, value: when, ownId } = delay
     const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
@@ -159,7 +169,7 @@ export class DelayedWriter {
         let records = sequence.stamp(builder, Codec.none)
         const stored = await this.#router.requestLeader(topic, partition, true, async (connection, { id }) => {
           attempts++
-          // A topic that was made anew has seen no batch of this producer.
+          // A recreated topic has seen no batch of this producer, so the sequence restarts at 0.
           if (id !== topicId && sequence.next > 0) {
             sequence.next = 0
             records = sequence.stamp(builder, Codec.none)

@@ -1,6 +1,6 @@
 /**
- * The id of a delayed message says where it is: `<first 8 digits of the topic's id>-<partition>-<offset>`. A topic that is made anew has
- * another id, and so never the messages of the one before.
+ * The id of a delayed message encodes its location: `<first 8 digits of the topic id>-<partition>-<offset>`. A
+ * recreated topic has a new topic id, so old message ids do not match its messages.
  */
 export interface MessagePlace {
   readonly topicPrefix: string
@@ -10,7 +10,7 @@ export interface MessagePlace {
 
 const pattern = /^([0-9a-f]{8})-(\d{1,9})-(\d{1,15})$/
 
-/** Returns undefined if the text is no such id. */
+/** Returns undefined if the text is not a valid message id. */
 export function parseMessageId (text: string): MessagePlace | undefined {
   const [, topicPrefix, partition, offset] = pattern.exec(text) ?? []
   return topicPrefix === undefined ? undefined : { topicPrefix, partition: Number(partition), offset: Number(offset) }
@@ -19,5 +19,5 @@ export function parseMessageId (text: string): MessagePlace | undefined {
 export const formatMessageId = ({ topicPrefix, partition, offset }: MessagePlace): string =>
   `${topicPrefix}-${partition}-${offset}`
 
-/** What the ids of all messages of a partition begin with. */
+/** Returns the prefix that the ids of all messages in a partition share. */
 export const messageIdPrefix = (topicId: string, partition: number): string => `${topicId.slice(0, 8)}-${partition}-`

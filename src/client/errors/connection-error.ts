@@ -1,22 +1,23 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { RingMQError } from './error.ts'
 
-/** There a broker waits for the end of a line, and does not answer. */
+/** On the beanstalkd port a broker waits for the end of a line, so it never responds to a Kafka request. */
 const defaultJobsPort = ':11300'
 const jobsPortAdvice = "clients of beanstalkd use this port; name that for Kafka's clients, by default 9092"
 
-/** What to tell somebody who got no answer from one of these addresses (`HOST:PORT`), if that is no wonder. */
+/** Returns a hint for a timeout if one of these addresses (`HOST:PORT`) has the default beanstalkd port. */
 export function silentPortAdvice (addresses: readonly string[]): string | undefined {
   return addresses.some(address => address.endsWith(defaultJobsPort)) ? jobsPortAdvice : undefined
 }
 
 /**
- * A broker cannot be reached, does not answer, or ended the connection. Its code is the system's, such as ECONNREFUSED, or TIMEOUT, ENDED
- * (the broker closed the connection), GARBLED (the answer is not Kafka's protocol).
+ * A broker is unreachable, does not respond, or closed the connection. The code is a system error code such as
+ * ECONNREFUSED, or else TIMEOUT, ENDED (the broker closed the connection) or GARBLED (the response is not in Kafka's
+ * protocol).
  */
 export class ConnectionError extends RingMQError {
   override name = 'ConnectionError'
-  /** `HOST:PORT` */
+  /** The broker's address as `HOST:PORT`. */
   readonly address: string
   /** The node id of the broker if its address came from cluster metadata; undefined if the user gave the address. */
   readonly node: number | undefined
@@ -34,7 +35,7 @@ export class ConnectionError extends RingMQError {
   }
 }
 
-/** The caller closed the connection while requests were waiting. This is not a failure, and the request must not be retried. */
+/** The client itself closed the connection while requests were in flight. These requests must not be retried. */
 export class ClosedError extends RingMQError {
   override name = 'ClosedError'
 

@@ -1,9 +1,9 @@
-/** Describes what a handler threw in one short text, with its causes: `fetch failed` alone tells nothing. */
+/** Describes a handler's error in one short text. It includes the causes, since `fetch failed` alone is useless. */
 import { inspect } from 'node:util'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 
 const errorsMax = 8
-/** Longer texts are cut before the search for secrets, and far behind what is kept. */
+/** Texts are truncated to this length before secrets are masked. It is far more than is kept in the end. */
 const searchedLengthMax = 8192
 
 /** Returns at most `bytesMax` bytes. A long message is cut so that its causes still fit. It never throws. */
@@ -11,7 +11,7 @@ export function errorText (error: unknown, bytesMax: number): string {
   const parts = chainOf(error).map((link, i) =>
     (i === 0 ? '' : '; caused by ') + withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax))
   )
-  // The shortest parts take their share first, and leave the rest to the longer ones.
+  // The shortest parts take their share first, and leave the unused bytes to the longer ones.
   const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
   let leftBytes = bytesMax
   for (const [rank, i] of byLength.entries()) {
@@ -21,7 +21,7 @@ export function errorText (error: unknown, bytesMax: number): string {
   return parts.join('')
 }
 
-/** The error, its causes, and the errors of an `AggregateError`; each once, as causes may form a cycle. */
+/** Returns the error, its causes and the members of any `AggregateError`, each once because causes may form a cycle. */
 function chainOf (error: unknown): unknown[] {
   const chain = new Set([error])
   for (const link of chain) {
@@ -45,6 +45,6 @@ function textOf (error: unknown, showsCode: boolean): string {
   }
 }
 
-/** A character that is cut in the middle is left out. */
+/** Truncates text to `bytesMax` bytes, dropping a character that would be cut in the middle. */
 const cut = (text: string, bytesMax: number): string =>
   new TextDecoder().decode(Buffer.from(text).subarray(0, bytesMax), { stream: true })

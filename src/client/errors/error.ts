@@ -2,8 +2,8 @@ import type { ErrorName } from '../../base/domain/error-code.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 
 /**
- * The codes of {@link RingMQError}, for completion and `switch`. The list is open: the operating system, a database and
- * newer brokers have further codes, so any string can be compared with one.
+ * The codes of {@link RingMQError}, for autocompletion and `switch` statements. The list is open, because the operating
+ * system, a database or a newer broker can report other codes. So a code can be compared with any string.
  */
 export type RingMQErrorCode =
   'INVALID_ARGUMENT' |
@@ -36,43 +36,44 @@ export type RingMQErrorCode =
   (string & {})
 
 /**
- * Every failure that the client and the job library report is one of these. Its `code` names the cause:
+ * The class of every error that the client and the job library report. Its `code` names the cause:
  *
  * | code | meaning |
  * |---|---|
- * | `INVALID_ARGUMENT` | a value is not allowed, or an option is misspelt; the message says what is allowed |
+ * | `INVALID_ARGUMENT` | a value is invalid or an option is misspelt; the message says what is allowed |
  * | `CLOSED` | the client, consumer, queue or task was closed |
- * | `TIMEOUT` | there was no answer in time; of a job, its handler took too long |
- * | `ENDED` | the broker ended the connection |
- * | `GARBLED` | what answers at this address does not speak Kafka's protocol |
- * | `ECONNREFUSED` and others of the system | the connection failed |
- * | `TOO_MANY_WAITING` | more calls wait for answers than the client allows: await some of them first |
+ * | `TIMEOUT` | no response arrived in time, or a job's handler took too long |
+ * | `ENDED` | the broker closed the connection |
+ * | `GARBLED` | the server at this address does not speak Kafka's protocol |
+ * | `ECONNREFUSED` and other system codes | the connection failed |
+ * | `TOO_MANY_WAITING` | too many calls are in flight; await some of them first |
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
- * | `OUTCOME_UNKNOWN` | there was no answer: the message may be stored or not, the transaction committed or not |
- * | `NOT_ASSIGNED` | the partition does not belong to this consumer now |
- * | `DESERIALIZER_FAILED` | a deserializer has thrown the `cause`; the message names topic, partition and offset |
- * | `PRODUCER_FENCED` | another producer with the same transactional id has started since |
- * | `TRANSACTION_ABORTED` | the brokers aborted the transaction, for example as it was open for too long |
- * | `TRANSACTION_TIMEOUT` | the work took longer than the `timeout` of its transaction |
- * | `TRANSACTION_ENDED` | the transaction was used after its work had ended |
- * | `DECIDED_OTHERWISE` | a check or an operator had sent or dropped the half message before, against what the listener said |
- * | `INVALID_CONFIG` | a setting is refused, or a topic has settings that do not fit its use |
- * | `UNSUPPORTED_VERSION` | the brokers are too old for this |
+ * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |
+ * | `NOT_ASSIGNED` | the partition is not currently assigned to this consumer |
+ * | `DESERIALIZER_FAILED` | a deserializer threw the `cause`; the message names the topic, partition and offset |
+ * | `PRODUCER_FENCED` | a newer producer with the same transactional id has started |
+ * | `TRANSACTION_ABORTED` | the brokers aborted the transaction, for example because it was open for too long |
+ * | `TRANSACTION_TIMEOUT` | the transaction's callback took longer than the `timeout` |
+ * | `TRANSACTION_ENDED` | the transaction was used after its callback had finished |
+ * | `DECIDED_OTHERWISE` | a check or an operator had already decided the half message differently from the listener |
+ * | `INVALID_CONFIG` | a setting was rejected, or a topic's settings do not fit its use |
+ * | `UNSUPPORTED_VERSION` | the brokers are too old for this feature |
  * | `NOT_STARTED` | `queue.start()` was not called |
- * | `NOT_FOUND` | there is no such job, or it is in another state |
- * | `NOT_RESERVED` | the job's time to run (TTR) was over, so that another worker may have it |
- * | `TOO_MANY_ATTEMPTS` | a job was begun again and again, and never finished or failed |
- * | `QUEUE_FULL` | the storage takes no more jobs |
- * | `UNAVAILABLE` | the storage cannot be reached now |
+ * | `NOT_FOUND` | the job does not exist, or is in a different state |
+ * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it |
+ * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
+ * | `QUEUE_FULL` | the storage accepts no more jobs |
+ * | `UNAVAILABLE` | the storage is currently unreachable |
  * | `STORAGE_FAILED` | the storage cannot be used |
  *
- * All others are Kafka's names for what a broker refused, such as `UNKNOWN_TOPIC_OR_PARTITION`: see docs/reference/protocol.md#error-codes.
+ * All other codes are Kafka's names for broker errors, such as `UNKNOWN_TOPIC_OR_PARTITION`; see
+ * docs/reference/protocol.md#error-codes.
  */
 export class RingMQError extends Error {
   override name = 'RingMQError'
-  /** Names the cause, as in the table of {@link RingMQError}. */
+  /** The cause of the error, as listed in the table of {@link RingMQError}. */
   readonly code: RingMQErrorCode
-  /** The same call may succeed later. What it wanted may be done already, where the answer was lost. */
+  /** Whether the same call may succeed later. If the response was lost, the call may already have taken effect. */
   readonly canRetry: boolean
 
   constructor (
@@ -85,19 +86,19 @@ export class RingMQError extends Error {
     this.canRetry = canRetry
   }
 
-  /** The same as `canRetry`, by the name that clients of Kafka have for it. */
+  /** An alias of `canRetry`, under the name that Kafka clients use. */
   get retriable (): boolean {
     return this.canRetry
   }
 }
 
-/** A value that a program gave, and what it may be. */
+/** Creates the error for an invalid argument. The message quotes the value and says what is allowed. */
 export const invalidArgument = (name: string, value: unknown, allowed: string): RingMQError =>
   new RingMQError('INVALID_ARGUMENT', `${name}: ${shown(value)} is not allowed; allowed: ${allowed}`)
 
 const shownLength = 100
 
-/** A value as an error message quotes it: short, and without the password of a URL. */
+/** Formats a value for an error message: shortened, and with any password in a URL masked. */
 export function shown (value: unknown): string {
   const text = typeof value === 'string'
     ? JSON.stringify(withoutSecrets(value))

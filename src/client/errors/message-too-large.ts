@@ -1,11 +1,11 @@
 import { RingMQError } from './error.ts'
 
-/** A message is larger than its topic takes. */
+/** A message is larger than its topic accepts. */
 export class MessageTooLargeError extends RingMQError {
   override name = 'MessageTooLargeError'
-  /** Position among all messages that were offered to the writer, from 1. */
+  /** The message's position among all messages offered to the writer, starting at 1. */
   readonly ordinal: number
-  /** Of key and value. */
+  /** The size of the key and value. */
   readonly bytes: number
 
   constructor (ordinal: number, bytes: number) {

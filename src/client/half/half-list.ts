@@ -1,4 +1,4 @@
-/** Lists half messages that are not decided: partition by partition, in the order in which they were stored. */
+/** Lists undecided half messages, one partition after another, in the order in which they were stored. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { halfState } from '../../protocol/apis/half-state.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
@@ -10,18 +10,21 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 /** A half message whose transaction is open, as far as the broker knows. */
 export interface HalfMessage {
   readonly id: string
-  /** Of producers. */
+  /** The producer group. */
   readonly group: string
   readonly transactionId: string
   readonly topic: string
   readonly partition: number
-  /** `prepared`: its group is asked; `inDoubt`: an operator decides. */
+  /** `prepared` while the broker checks with the producer group, and `inDoubt` once an operator must decide. */
   readonly state: 'prepared' | 'inDoubt'
-  /** When its group is asked next, or for the first time: later if no producer is there. In doubt: since about when. */
+  /**
+   * When the next check is due; it happens later if no producer is connected. For a message in doubt, this is roughly
+   * when it entered that state.
+   */
   readonly due: Date
-  /** How often the group was asked. */
+  /** The number of checks so far. */
   readonly checks: number
-  /** Of its key, value and headers. */
+  /** The size of the key, value and headers. */
   readonly bytes: number
 }
 

@@ -1,10 +1,11 @@
 /**
- * Answers the checks of a group of producers: waits at all leaders of its topics for half messages whose decision is late, asks the program what
- * became of their transactions, and tells the broker.
+ * Serves the transaction checks of a producer group. It long-polls the leaders of the group's topics for half messages
+ * whose decision is overdue, asks the program for the outcome of each transaction, and sends the decision to the
+ * broker.
  *
  * ```
- *  round:  who leads the topics now -> each of those brokers: wait -> messages -> program -> commit, rollback, or nothing -> wait …
- *          time is up, or a leader has changed -> next round
+ *  round:  find the leaders -> at each: poll -> messages -> program -> commit, rollback or nothing -> poll …
+ *          the round's time is up, or a leader has changed -> next round
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
@@ -29,7 +30,7 @@ import type { CheckedMessage, Decision, TransactionState } from './transaction-s
 export interface CheckOptions {
   readonly group: string
   readonly topics: readonly string[]
-  /** Asks the program. */
+  /** Asks the program for the outcome of a transaction. */
   readonly check: (transactionId: string, messageId: string, message: CheckedMessage) => Promise<TransactionState>
   readonly decide: (messageId: string, decision: Decision) => Promise<unknown>
   readonly onError?: ((error: unknown) => void) | undefined
@@ -38,9 +39,12 @@ export interface CheckOptions {
 type CheckRequest = RequestToWrite<typeof halfCheck>['topics']
 type CheckResult = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][number]
 
-/** Of the longest wait for an answer. After that the topics may have other leaders, or more partitions. */
+/** The length of a round as a fraction of the response timeout. Each round refreshes the leaders and partitions. */
 const waitShare = 0.5
-/** Of a partition at a time: the program is asked about one after the other, and a check that is not answered in time comes again. */
+/**
+ * The maximum number of checks per partition and poll. The program handles them sequentially, and the broker repeats a
+ * check that is not decided in time.
+ */
 const messagesMax = 100
 
 export class TransactionChecks {
@@ -48,7 +52,7 @@ export class TransactionChecks {
   readonly #handlers: Handlers
   readonly #options: CheckOptions
   readonly #roundMs: number
-  /** One for each leader: the broker answers late, and in order. */
+  /** A dedicated connection to each leader, because a long poll blocks all later responses on its connection. */
   readonly #connections = new Map<number, Connection>()
   #problem = ''
 
@@ -62,7 +66,7 @@ export class TransactionChecks {
   /** Resolves when the client begins to close and the running checks have ended. */
   async run (): Promise<void> {
     const { draining } = this.#handlers
-    // Brokers then give their checks to other producers of the group.
+    // Closing the connections makes the brokers send their checks to other producers of the group.
     draining.addEventListener('abort', () => {
       for (const connection of this.#connections.values()) connection.close()
     })
@@ -82,12 +86,15 @@ export class TransactionChecks {
         if (error instanceof ClosedError || draining.aborted) return
         this.#report(error)
       }
-      // A process that has nothing else to do may end.
+      // The back-off timer must not keep an otherwise idle process alive.
       await setTimeout(retryDelayMs(++failures), undefined, { ref: false })
     }
   }
 
-  /** @returns false: it does not lead all that it was asked about, or cannot be asked */
+  /**
+   * Polls one broker until the round ends.
+   * @returns false if a request failed or a partition returned an error, for example after a leader change
+   */
   async #pollBroker (
     node: number,
     topics: CheckRequest,
@@ -141,10 +148,10 @@ export class TransactionChecks {
     if (records === null) return
     const { check, decide } = this.#options
     const received = [...messagesIn({ partition, offset: 0, end: Infinity, bytes: records })]
-    // They travel together.
+    // The decisions are awaited together, so that they can share a request.
     const decisions: Array<Promise<void>> = []
     for (const [i, { offset, ownId, attempts: checks }] of messages.entries()) {
-      // The broker asks about the rest again.
+      // The broker will repeat the remaining checks.
       if (this.#handlers.draining.aborted) break
       const { offset: _, timestamp: __, ...content } = messageOf({ topic: topic.name, partition }, received[i]!)
       const messageId = messageIdPrefix(topic.id, partition) + offset
@@ -158,7 +165,7 @@ export class TransactionChecks {
     await Promise.all(decisions)
   }
 
-  /** What fails is asked about again. */
+  /** Runs one step and only reports a failure, because the broker repeats the check. */
   async #attempt (work: () => Promise<unknown>): Promise<void> {
     try {
       await work()
@@ -167,7 +174,7 @@ export class TransactionChecks {
     }
   }
 
-  /** Tells of a problem once, however often it comes in a row. */
+  /** Reports an error, unless it is the same as the previous one. */
   #report (error: unknown): void {
     const text = error instanceof Error ? String(error) : inspect(error)
     const problem = error instanceof RingMQError ? error.code : text
@@ -184,7 +191,7 @@ export class TransactionChecks {
   }
 }
 
-/** What each broker is asked: about all partitions that it leads. */
+/** Builds the request for each leader, which covers all partitions that it leads. */
 function requestsOf (topics: readonly TopicInfo[]): Map<number, CheckRequest> {
   const led = topics.flatMap(({ name, partitions }) =>
     partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader }))

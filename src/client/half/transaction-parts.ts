@@ -1,4 +1,4 @@
-/** What a TransactionProducer does at the brokers: stores half messages, decides them, and answers the checks of its group. */
+/** The implementation of a TransactionProducer: it stores half messages, decides them, and serves checks. */
 import { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
@@ -28,7 +28,7 @@ export class TransactionParts {
   /**
    * Resolves when the half message is stored.
    * @param transaction   `GROUP/TRANSACTION`
-   * @param checkAfterMs  undefined: as its topic says
+   * @param checkAfterMs  the delay before the first check; undefined uses the topic's setting
    */
   async prepare (message: RawMessage, transaction: string, checkAfterMs: number | undefined): Promise<{ id: string }> {
     const headers = checkAfterMs === undefined
@@ -40,7 +40,7 @@ export class TransactionParts {
     )
   }
 
-  /** @param messageId  one that {@link parseMessageId} takes */
+  /** @param messageId  must be valid for {@link parseMessageId} */
   async decide (messageId: string, decision: Decision): Promise<DelayedMessage> {
     return await this.#messages.request(decision, parseMessageId(messageId)!)
   }

@@ -1,10 +1,10 @@
 /**
- * Messages that are sent exactly if a transaction elsewhere, such as one of a database, is committed. This is what programs use; the modules
- * that do the work are loaded when it is made.
+ * The public API for half messages, which are delivered if and only if an external transaction commits, such as one in
+ * a database. The constructor loads the implementation.
  *
  * ```
- *  half message stored -> executeLocalTransaction -> commit: consumers get it; rollback: nobody does
- *                                  \-> unknown, a crash, no connection -> some producer of the group: checkLocalTransaction
+ *  half message stored -> executeLocalTransaction -> commit: delivered; rollback: dropped
+ *                                  \-> unknown, crash or outage -> any producer of the group: checkLocalTransaction
  * ```
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
@@ -29,15 +29,16 @@ import type { CheckOptions } from './transaction-checks.ts'
 import type { TransactionParts } from './transaction-parts.ts'
 import { type CheckedMessage, type Decision, TransactionState } from './transaction-state.ts'
 
-/** What became of a half message. */
+/** The state of a half message after a commit or rollback. */
 export type DecidedMessage = Pick<DelayedMessage, 'id' | 'topic' | 'partition' | 'state' | 'deliveredOffset'>
 
-/** The part of the program that runs transactions, and knows what became of them. */
+/** The callbacks that run your local transactions and report their outcomes. */
 export interface TransactionListener {
   /**
-   * Does what the message tells of. If it throws, nobody knows whether it was done, and the group is asked later.
-   * @param messageId  of the half message, which is stored
-   * @param message    as it was sent. A program that sends lists as headers declares it with `HeaderValue`
+   * Runs the local transaction that belongs to a message. If it throws, the outcome is unknown, and the broker checks
+   * with the group later.
+   * @param messageId  the id of the half message, which is already stored
+   * @param message    the message as it was sent. If you send lists as header values, declare it with `HeaderValue`
    */
   executeLocalTransaction(
     transactionId: string,
@@ -45,8 +46,9 @@ export interface TransactionListener {
     message: ProduceMessage
   ): TransactionState | Promise<TransactionState>
   /**
-   * Says what became of a transaction whose decision is late, as after a crash. Any producer of the group may be asked, not just the one that
-   * began it, and more than once. A transaction of which nothing is found did not happen, if it cannot be running any more.
+   * Reports the outcome of a transaction whose decision is overdue, for example after a crash. The broker may ask any
+   * producer of the group, not only the one that began the transaction, and may ask more than once. If there is no
+   * trace of the transaction and it can no longer be running, it did not happen.
    */
   checkLocalTransaction(
     transactionId: string,
@@ -57,32 +59,47 @@ export interface TransactionListener {
 
 /** Options of `client.transactionProducer()`. */
 export interface TransactionOptions {
-  /** All producers that can say what became of each other's transactions: letters, digits, dot, underscore and hyphen. */
+  /**
+   * The name of the producer group, whose members can all report the outcomes of each other's transactions. It may
+   * contain letters, digits, dots, underscores and hyphens.
+   */
   readonly group: string
-  /** Where messages are sent to, and for which this producer answers checks: from its start on, whatever it sends. */
+  /**
+   * The topics that this producer may send to. It serves checks for them from the moment it is created, even if it
+   * sends nothing.
+   */
   readonly topics: readonly string[]
-  /** Runs the transactions, and says what became of them. */
+  /** The callbacks that run local transactions and report their outcomes. */
   readonly listener: TransactionListener
-  /** Called when the group could not be asked, or a check has failed; by default the process gets a warning. All is tried again. */
+  /**
+   * Called when polling for checks fails or a check throws. Both are retried. By default the error is emitted as a
+   * process warning.
+   */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
 /** Options of `transactionProducer.sendTransactional`. */
 export interface SendOptions extends CallOptions {
-  /** Unique in the group while the transaction is open; a random one by default. */
+  /** An id that is unique within the group while the transaction is open; random by default. */
   readonly transactionId?: string | undefined
-  /** When the group is asked if there is no decision until then; by default the topic says so (`ringmq.half.timeout.ms`). */
+  /**
+   * How long the broker waits for a decision before it checks with the group; the topic's `ringmq.half.timeout.ms` by
+   * default.
+   */
   readonly checkAfter?: Duration | undefined
 }
 
-/** What `transactionProducer.sendTransactional` returns. */
+/** The result of `transactionProducer.sendTransactional`. */
 export interface TransactionResult {
   readonly transactionId: string
   /** The id of the half message. */
   readonly messageId: string
-  /** What the listener said. */
+  /** The state that the listener returned. */
   readonly state: TransactionState
-  /** Where consumers find the message. With `commit` it is null if the broker could not be told: then it asks the group, and delivers it later. */
+  /**
+   * The offset of the delivered message, or null if it was not delivered. It is also null after a `commit` that did not
+   * reach the broker, which then checks with the group and delivers the message later.
+   */
   readonly offset: number | null
 }
 
@@ -95,33 +112,38 @@ const groupPattern = /^[A-Za-z0-9._-]+$/
 const nameBytesMax = 255
 
 /**
- * Sends messages exactly if a transaction elsewhere, such as one of a database, is committed.
+ * Sends messages that are delivered if and only if an external transaction commits, such as one in a database.
  *
- * Every failure is a `RingMQError`, but what the listener throws.
+ * Every failure is a `RingMQError`, except for errors that the listener throws.
  */
 export class TransactionProducer {
   readonly #options: TransactionOptions
   readonly #parts: Promise<TransactionParts>
-  /** Running here: a check of one of these is too early. */
+  /** The ids of the transactions that this producer is running. A check for one of them is premature. */
   readonly #open = new Set<string>()
 
-  /** Programs get theirs from `client.transactionProducer()`. @internal */
+  /** Get an instance from `client.transactionProducer()`. @internal */
   constructor (options: TransactionOptions, load: () => Promise<TransactionParts>) {
     checkOptions(options)
     this.#options = options
     this.#parts = load()
     const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
       await this.#check(transactionId, messageId, message)
-    this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {}) // calls hear of it
+    // later calls get the error
+    this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {})
   }
 
   /**
-   * Stores a half message, runs the listener's `executeLocalTransaction`, and sends the message or drops it.
+   * Stores a half message, runs the listener's `executeLocalTransaction`, and then commits or rolls back the message.
    *
-   * It rejects if the half message was not stored for certain: then the transaction was not begun. If the listener throws it rejects with
-   * that, and the group is asked later.
+   * If the broker does not confirm the half message, the call rejects without starting the local transaction. If the
+   * listener throws, the call rejects with that error, and the broker checks with the group later.
    *
-   * @example const { state } = await producer.sendTransactional({ topic: 'orders', value: 'paid' }, { transactionId: 'order-17' })
+   * @example
+   * const { state } = await producer.sendTransactional(
+   *   { topic: 'orders', value: 'paid' },
+   *   { transactionId: 'order-17' }
+   * )
    */
   async sendTransactional (
     message: ProduceMessage<Bytes, Bytes, HeaderValue>,
@@ -176,12 +198,18 @@ export class TransactionProducer {
     }
   }
 
-  /** Sends a half message. The state in the answer says whether that was possible: `delivered`, or `rolledBack` if it was dropped before. */
+  /**
+   * Commits a half message, so that consumers get it. The returned state is `delivered` on success, or `rolledBack` if
+   * the message had already been rolled back.
+   */
   async commit (messageId: string, options?: CallOptions): Promise<DecidedMessage> {
     return await this.#decide(messageId, 'commit', options)
   }
 
-  /** Drops a half message. The state in the answer says whether that was possible: `rolledBack`, or `delivered` if it was sent before. */
+  /**
+   * Rolls back a half message, which drops it. The returned state is `rolledBack` on success, or `delivered` if the
+   * message had already been committed.
+   */
   async rollback (messageId: string, options?: CallOptions): Promise<DecidedMessage> {
     return await this.#decide(messageId, 'rollback', options)
   }
@@ -201,7 +229,10 @@ export class TransactionProducer {
   }
 }
 
-/** Returns the message's offset; null if it has none, or the broker could not be told. @throws RingMQError  it was decided otherwise before */
+/**
+ * Sends the decision and returns the message's offset, or null if it has none or the broker was unreachable.
+ * @throws RingMQError  DECIDED_OTHERWISE if the opposite decision was made earlier
+ */
 async function decide (parts: TransactionParts, messageId: string, decision: Decision): Promise<number | null> {
   let decided: DelayedMessage
   try {

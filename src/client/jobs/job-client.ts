@@ -1,6 +1,7 @@
 /**
- * What programs ask the job queue of a cluster. Whoever leads it gets the requests; they are asked again when it changes, or an answer is lost.
- * A put that may have been stored is asked again only if each of its jobs has an id of its own, and a kick that may have been done not at all.
+ * The client of a cluster's job queue. Requests go to the queue's leader, and are retried after a leader change or a
+ * lost response. A put that may have been stored is retried only if all its jobs have idempotency keys. A kick that may
+ * have taken effect is never retried.
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
@@ -22,15 +23,15 @@ import { requestExtension } from '../cluster/extension-apis.ts'
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 
 export interface NewJob {
-  /** Up to 200 bytes. */
+  /** The name of the tube, up to 200 bytes. */
   readonly tube: string
   readonly body: Uint8Array
-  /** The smallest goes first; 0 to 2^32 - 1. */
+  /** A priority from 0 to 2^32 - 1. Smaller values go first. */
   readonly priority: number
   readonly delayMs: number
-  /** How long a worker may have the job without a sign of life. */
+  /** The time to run: how long a worker may hold the job without extending its reservation. */
   readonly ttrMs: number
-  /** Of your own, up to 255 bytes: while there is a job with it in the tube, in whatever state, no other one is put. */
+  /** An idempotency key of up to 255 bytes. No job is added while the tube has one with this key, in any state. */
   readonly uniqueId?: string | undefined
 }
 
@@ -39,9 +40,9 @@ export interface ClaimedJob {
   readonly tube: string
   readonly priority: number
   readonly ttrMs: number
-  /** How often it was reserved, this time included. */
+  /** The number of reservations, including this one. */
   readonly attempts: number
-  /** How many of these ended by the TTR or a lost worker; 0 below feature level 8. */
+  /** The number of reservations that ended through the TTR or a lost worker; always 0 below feature level 8. */
   readonly crashes: number
   readonly body: Uint8Array
 }
@@ -53,35 +54,37 @@ export interface SeenJob extends Omit<ResponseToRead<typeof jobFind>['jobs'][num
 export type TubeCounts = ResponseToRead<typeof jobTubes>['tubes'][number]
 
 export interface ReserveJobs {
-  /** 1 by default, at most 1,000. */
+  /** The maximum number of jobs to reserve: 1 by default, at most 1,000. */
   readonly limit?: number
-  /** Names the reservation: a new one for each call, at random from 1 to 2^53 - 1. */
+  /** Identifies the reservation. Each call needs a new random token from 1 to 2^53 - 1. */
   readonly token: number
-  /** How long to wait for a first job; not at all by default. */
+  /** How long to wait for the first job; 0 by default. */
   readonly waitMs?: number
-  /** Ends the wait. Jobs that come at the same moment are returned. In an outage it ends within 2 s. */
+  /**
+   * Ends the wait. Jobs that were reserved at that moment are still returned. In an outage the call ends within 2 s.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
 export interface JobToFinish {
   readonly id: number
-  /** Of its reservation; 0: nobody has the job. */
+  /** The token of the job's reservation, or 0 if the job is not reserved. */
   readonly token: number
-  /** `extended`: its worker has it for the whole TTR again. */
+  /** The job's new state. `extended` keeps the job reserved and restarts its TTR. */
   readonly to: 'deleted' | 'ready' | 'buried' | 'extended'
   readonly delayMs?: number
-  /** It keeps its own by default. */
+  /** The new priority; by default the job keeps its priority. */
   readonly priority?: number | undefined
-  /** A reserved job that becomes ready gets its attempt back. Below feature level 8 it is released as usual. */
+  /** If true, releasing a reserved job does not count as an attempt. This is ignored below feature level 8. */
   readonly postpone?: boolean | undefined
 }
 
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
 const outcomes: ReadonlyArray<JobToFinish['to']> = ['deleted', 'ready', 'buried', 'extended']
 const tubesMax = 100_000
-/** How long a wait that was aborted still waits for the leader, whose response may bring jobs. */
+/** How long an aborted reserve still waits for the leader's response, which may contain jobs. */
 const abortMsMax = 2000
-/** What is refused with one of them is certainly not done. */
+/** The errors that guarantee that the request had no effect. */
 const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
@@ -94,11 +97,14 @@ const unknownOutcome = 'the job queue changed its leader or did not commit in ti
 type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
 
 interface RequestOptions<A extends JobApi> {
-  /** Also after a request that may have had its effect; true by default. */
+  /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
-  /** For a request that waits at the broker. It outlasts the call's deadline, as its response may bring jobs. */
+  /**
+   * Provides the connection for a long poll. Such a request is not abandoned at the call's deadline, because its
+   * response may contain jobs.
+   */
   readonly connect?: (node: number) => Promise<Connection>
-  /** Throws where something of the answer is to be asked again. */
+  /** Processes the response, and throws if part of the request must be retried. */
   readonly take?: (response: ResponseToRead<A>) => void
 }
 
@@ -113,7 +119,10 @@ export class JobClient {
     this.#leader = new JobLeader(cluster)
   }
 
-  /** Puts all of them or none. @returns their ids, in the same order; those of jobs that were there before have `isNew` false */
+  /**
+   * Adds jobs atomically.
+   * @returns their ids in the same order, with `isNew` false for jobs that already existed
+   */
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
     const request = { jobs: jobs.map(({ uniqueId = '', ...job }) => ({ ...job, ownId: uniqueId })) }
     const { ids, known } = await this.#request(jobPut, () => request, {
@@ -124,8 +133,8 @@ export class JobClient {
   }
 
   /**
-   * Reserves the next jobs of some tubes: the smallest priority first, then the oldest.
-   * @returns none if there are none in time
+   * Reserves the next jobs from the given tubes, by smallest priority and then by age.
+   * @returns an empty list if no job became ready in time
    * @throws RingMQError  TOO_MANY_WAITING
    */
   async reserve (
@@ -135,7 +144,7 @@ export class JobClient {
     if (waitMs <= 0) return (await this.#request(jobReserve, () => ({ tubes, limit, token }))).jobs
     const endMs = systemClock.monotonicMs() + waitMs
     const leftMs = (): number => signal?.aborted === true ? 0 : Math.max(0, endMs - systemClock.monotonicMs())
-    // A broker that hangs is noticed while others wait.
+    // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
     const request = (): RequestToWrite<typeof jobReserve> => ({
       tubes,
       limit,
@@ -147,10 +156,10 @@ export class JobClient {
       const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<ClaimedJob[]>()
       let cancel: (() => void) | undefined
       const endWait = (): void => {
-        // On the same connection it cannot overtake the request.
+        // The cancellation uses the same connection, so it cannot overtake the reserve request.
         connection?.request(jobReserve, 0, { token, endsWait: true }).catch(() => {})
         cancel = startDeadline(systemClock.monotonicMs() + abortMsMax, () => {
-          // The broker takes back what it has not sent when the connection ends.
+          // When the connection closes, the broker releases the jobs that it has not sent yet.
           connection?.close()
           giveUp([])
         })
@@ -173,21 +182,22 @@ export class JobClient {
     })
   }
 
-  /** Reserves a certain job, whatever its state is. Undefined: there is none with this id, or somebody has it. */
+  /** Reserves a specific job. It returns undefined if the job does not exist or is already reserved. */
   async reserveOne (id: number, token: number): Promise<ClaimedJob | undefined> {
     return (await this.#request(jobReserve, () => ({ id, token }))).jobs[0]
   }
 
   /**
-   * Says what becomes of jobs.
-   * @returns `isDone` false: the job is gone, or somebody else's, and nothing has changed. `isRepeated`: an earlier call had done it with this token
+   * Deletes, releases, buries or extends jobs.
+   * @returns a result for each job. `isDone` is false if nothing changed because the job is gone or another worker
+   *   holds it. `isRepeated` is true if an earlier call had already made the change with this token
    */
   async finish (jobs: readonly JobToFinish[]): Promise<Array<{ isDone: boolean, isRepeated: boolean }>> {
     const done: Array<{ isDone: boolean, isRepeated: boolean }> = []
     let open = [...jobs.keys()]
     let attempts = 0
     await this.#request(jobFinish, () => {
-      // From the second one on, this call itself may have done it before.
+      // From the second attempt on, a repeat may be due to an earlier attempt of this same call.
       attempts++
       return {
         jobs: open.map(index => {
@@ -212,7 +222,10 @@ export class JobClient {
     return (await this.#request(jobFind, () => ({ id, withBody: true }))).jobs.map(seen)[0]
   }
 
-  /** Returns up to 1,000 jobs that leave a state of a tube first, without reserving them. Of large ones there are fewer, but at least one. */
+  /**
+   * Returns up to 1,000 of a tube's jobs that are next to leave a state, without reserving them. If the jobs are large
+   * it returns fewer, but at least one.
+   */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
     return (await this.#request(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs
       .map(
@@ -220,17 +233,17 @@ export class JobClient {
       )
   }
 
-  /** Returns what is in each tube, of up to 100,000, or in this one if it is there. */
+  /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
     return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }))).tubes
   }
 
-  /** Makes buried jobs ready, or delayed ones if none is buried. @returns how many */
+  /** Makes buried jobs ready, or delayed ones if none is buried. @returns the number of jobs kicked */
   async kick (tube: string, limit: number): Promise<number> {
     return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { canRepeat: false })).kicked
   }
 
-  /** None of the tube's jobs is given out for so long; 0 ends a pause. @returns false: there is no such tube */
+  /** Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. @returns false if the tube does not exist */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
     try {
       await this.#request(jobTubes, () => ({ tube, pauseMs }))
@@ -257,7 +270,8 @@ export class JobClient {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
           isSent = true
           const inFlight = leader.watch(node, requestExtension(connection, api, request(), jobsFeature))
-          // At the deadline the call fails with its previous error, which may say that nothing was done.
+          // Only a repeatable request is abandoned at the deadline. The call then fails with its previous error, which
+          // may wrongly imply that nothing was done.
           const response = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
           const isUnknown = !canRepeat && response.errorCode === ErrorCode.REQUEST_TIMED_OUT
           check(response.errorCode, response.errorMessage ?? (isUnknown ? unknownOutcome : null))

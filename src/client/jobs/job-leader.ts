@@ -1,7 +1,7 @@
 /**
- * Finds the broker that leads the job queue, and notices when another one takes over. A leader that loses power closes
- * no connection, and its silence looks like an empty queue. So while a request takes long, the other replicas are
- * asked in turn which broker leads.
+ * Finds the leader of the job queue, and detects when another broker takes over. A leader that loses power closes no
+ * connections, and its silence looks like an empty queue. So while a request is slow, the client asks the other
+ * replicas in turn for the current leader.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
@@ -16,21 +16,21 @@ const checkMs = 1000
 const noLeader = -1
 
 interface Watched {
-  /** The broker that it waits for, or {@link noLeader} for a lookup. */
+  /** The broker that the request was sent to, or {@link noLeader} for a leader lookup. */
   readonly node: number
   readonly fail: (error: Error) => void
-  /** It was already waiting at the last check. */
+  /** Whether the request was already in flight at the previous check. */
   isSlow: boolean
 }
 
 export class JobLeader {
   readonly #cluster: Cluster
-  /** As last heard from a broker that named a leader. */
+  /** The latest metadata of the queue's partition that named a leader. */
   #partition: PartitionInfo | undefined
   #node = noLeader
   #finding: Promise<number> | undefined
   readonly #watched = new Set<Watched>()
-  /** Replicas that have not responded to a check yet. */
+  /** The replicas with a probe in flight. */
   readonly #inFlight = new Set<number>()
   #checks = 0
   #timer: NodeJS.Timeout | undefined
@@ -47,14 +47,14 @@ export class JobLeader {
     }))
   }
 
-  /** A request to this broker has failed, so the next one looks the leader up. */
+  /** Forgets the cached leader after a request to it failed, so that the next request looks it up again. */
   invalidate (node: number): void {
     if (node === this.#node) this.#node = noLeader
   }
 
   /**
-   * Settles as `step` does, unless another broker than `node` leads before.
-   * @throws BrokerError  REQUEST_TIMED_OUT: the step may have had its effect
+   * Settles as `step` does, unless a broker other than `node` becomes the leader first.
+   * @throws BrokerError  REQUEST_TIMED_OUT after a leader change; the step may have taken effect
    */
   async watch<T> (node: number, step: Promise<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -73,7 +73,7 @@ export class JobLeader {
     const [topic] = await this.#cluster.existingTopics([jobsTopic.name])
     const partition = topic?.partitions[0]
     if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
-    // Whichever broker is asked first has the queue made.
+    // The first job request to any broker creates the queue's topic.
     if (topic === undefined) {
       const { errorCode, errorMessage } = await requestExtension(await this.#cluster.any(), jobTubes, {}, jobsFeature)
       check(errorCode, errorMessage)
@@ -98,7 +98,7 @@ export class JobLeader {
     if (slow.length === 0 || others.length === 0) return
     const node = others[this.#checks++ % others.length]!
     this.#inFlight.add(node)
-    // A check that fails says nothing about the leader, and the requests have deadlines of their own.
+    // A failed probe says nothing about the leader, and the requests have their own deadlines.
     this.#probeReplica(node).catch(() => {}).finally(() => this.#inFlight.delete(node))
   }
 
@@ -108,7 +108,7 @@ export class JobLeader {
     if (partition === undefined || partition.leader === noLeader) return
     if (partition.leaderEpoch < this.#partition!.leaderEpoch) return
     const leader = this.#follow(partition)
-    // A leader that hands over responds to recent requests by itself.
+    // Fail only slow requests. A leader that hands over cleanly still responds to recent ones.
     for (const { node, isSlow, fail } of this.#watched) {
       if (!isSlow || node === leader) continue
       fail(

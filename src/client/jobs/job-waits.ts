@@ -1,6 +1,6 @@
 /**
- * Connections for requests that wait at a broker, each for one request at a time: whatever is sent behind it gets its answer later. They are kept for
- * the next ones.
+ * A pool of connections for long polls. Each connection carries one request at a time, because a long poll blocks all
+ * later responses on its connection.
  */
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -17,7 +17,7 @@ interface Line {
 
 export class JobWaits {
   readonly #cluster: Cluster
-  /** To the same broker, all of them. */
+  /** The idle connections, which all lead to the same broker. */
   #idle: Line[] = []
   #used = 0
 
@@ -25,7 +25,11 @@ export class JobWaits {
     this.#cluster = cluster
   }
 
-  /** @param run  gets what connects it to a broker: each time with the same connection, as long as that is open. @throws RingMQError  TOO_MANY_WAITING */
+  /**
+   * Lends a connection for the duration of `run`.
+   * @param run  receives a connect function, which returns the same connection to a broker for as long as it stays open
+   * @throws RingMQError  TOO_MANY_WAITING
+   */
   async with<T> (run: (connect: (node: number) => Promise<Connection>) => Promise<T>): Promise<T> {
     if (this.#used >= waitsMax) {
       throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
@@ -42,12 +46,12 @@ export class JobWaits {
         const attempt = ++attempts
         const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
         if (!isOver && attempt === attempts) return (line = opened).connection
-        // The caller has moved on, and must not take this connection for the one that its request waits on.
+        // The caller has abandoned this attempt, and must not mistake this connection for that of its current request.
         opened.connection.close()
         throw new ClosedError()
       })
     } catch (error) {
-      // Its request may still wait at the broker, and would reserve jobs that nobody gets.
+      // The request may still be waiting at the broker, where it would reserve jobs that no worker receives.
       line?.connection.close()
       throw error
     } finally {

@@ -1,7 +1,7 @@
 /**
- * Finds the partitions of message groups. A slot that this client knows is found at once; for others the cluster is asked, one question for all
- * that a turn of the event loop brings. Messages that wait for a slot stay in order, and hold up no other slot: while the cluster has no
- * active controller, groups that had messages before go on.
+ * Maps message groups to partitions through their slots. A cached slot resolves at once. The others are looked up in
+ * the cluster, with one request per turn of the event loop. Messages that wait for a slot stay in order and do not
+ * block other slots, so groups that have had messages before keep working while the cluster has no active controller.
  */
 import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
@@ -10,30 +10,32 @@ import { retrying } from '../deadlines.ts'
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
-/** Told once. */
+/** A message that waits for its slot. Exactly one of the two methods is called, once. */
 export interface Waiter {
   found(partition: number): void
   failed(error: unknown): void
 }
 
 interface TopicSlots {
-  /** Whose they are: after a deletion another topic may have the name. */
+  /** The id of the topic that the slots belong to. A recreated topic has the same name but different slots. */
   id: string | undefined
-  /** {@link unknown}, or the partition. */
+  /** The partition of each slot, or {@link unknown}. */
   readonly partitions: Uint16Array
-  /** By slot, in the order of the calls. Their messages are counted by who sends them, which bounds them. */
+  /**
+   * The waiters of each slot, in call order. Their senders count them against the admission limit, which bounds them.
+   */
   readonly waiting: Map<number, Waiter[]>
-  /** Slots for the next question. */
+  /** The slots to include in the next request. */
   toRequest: number[]
 }
 
 const topicsMax = 1000
-/** No partition with slots has this number. */
+/** Marks a slot that is not cached. No partition with slots has this number. */
 const unknown = slotPartitionsMax
 
 export class GroupSlots {
   readonly #router: TopicRouter
-  /** By name, the oldest first. */
+  /** The cached slots by topic name, oldest first. */
   readonly #topics = new Map<string, TopicSlots>()
 
   constructor (router: TopicRouter) {
@@ -41,11 +43,11 @@ export class GroupSlots {
   }
 
   /**
-   * Gives each message the partition of its group. Those stay without one for which the cluster has to be asked, or others wait for the answer
-   * already: {@link await} tells.
+   * Sets each message's partition from its group. A message is left without one if its slot is not cached, or if
+   * earlier messages still wait for that slot. The caller must then use {@link await}.
    *
-   * @param messages  of one topic
-   * @returns whether all have one
+   * @param messages  must all belong to one topic
+   * @returns whether every message got a partition
    */
   place (
     messages: ReadonlyArray<{ readonly topic: string, readonly messageGroup: string, partition: number | undefined }>
@@ -61,7 +63,7 @@ export class GroupSlots {
     return isComplete
   }
 
-  /** For a group without a partition, see {@link place}. */
+  /** Queues a waiter for the partition of a group that {@link place} could not resolve. */
   await (topic: string, messageGroup: string, waiter: Waiter): void {
     const slots = this.#of(topic)
     const slot = slotOf(messageGroup)
@@ -74,7 +76,7 @@ export class GroupSlots {
     if (slots.toRequest.push(slot) === 1) {
       setImmediate(() => {
         this.#request(topic, slots).catch(() => {})
-      }) // it tells who waits
+      }) // errors are passed to the waiters
     }
   }
 
@@ -106,7 +108,7 @@ export class GroupSlots {
     const { cluster } = this.#router
     let isAgain = false
     return await retrying(cluster.timeoutMs, async inTime => {
-      // There may be another topic of that name by now.
+      // A retry refreshes the topic id, because the topic may have been recreated.
       const { id } = (isAgain ? undefined : this.#router.get(name)) ?? await inTime(this.#router.find(name, true))
       isAgain = true
       const connection = await inTime(cluster.any())

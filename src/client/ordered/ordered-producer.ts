@@ -1,6 +1,6 @@
 /**
- * Sends messages that stay in order within their message group: all of a group go to one partition, also when the topic gets more of them.
- * Groups are spread evenly over the partitions. This is what programs use; the modules that do the work are loaded by the first call.
+ * The public API for ordered messages. All messages of a message group go to one partition, even after partitions are
+ * added, and groups are spread evenly over the partitions. The first call loads the implementation.
  */
 import { type Bytes, type HeaderValue, optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -18,23 +18,26 @@ import type { ProducerOptions } from '../producer/producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
 import { warnOnce } from '../warnings.ts'
 
-/** Options of `client.orderedProducer()`. The order needs the acknowledgement of all replicas, and a partition that only the group decides. */
+/**
+ * Options of `client.orderedProducer()`. There is no `acks` or `partitioner`, because ordering requires acknowledgement
+ * by all in-sync replicas, and the message group alone selects the partition.
+ */
 export type OrderedProducerOptions<Key = Bytes, Value = Bytes> = Omit<
   ProducerOptions<Key, Value>,
   'acks' | 'partitioner' | 'transactionalId' | 'timeout'
 >
 
-/** A message of a group, whose topic and partition are known. */
+/** The content of an ordered message. The call supplies the topic, and the message group selects the partition. */
 export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> = Omit<
   MessageToSend<Key, Value, Header>,
   'topic' | 'partition'
 >
 
-/** A message that stays in order with the others of its group. */
+/** A message that stays in order with the other messages of its group. */
 export interface OrderedMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
   extends MessageContent<Key, Value, Header>
 {
-  /** What belongs together, such as the number of a customer. It is also the message's key, unless that has one. */
+  /** Identifies the messages that must stay in order, such as a customer id. It is also the default for `key`. */
   readonly messageGroup: string
 }
 
@@ -50,20 +53,20 @@ const fields = ['messageGroup', ...sendFields]
 /**
  * Sends messages that stay in order within their message group.
  *
- * Every failure is a `RingMQError`. A message that failed may be followed by later ones of its group that did not: send it again only if that does no
- * harm.
+ * Every failure is a `RingMQError`. Later messages of a group may be stored even though an earlier one failed, so
+ * resend a failed message only if it may arrive out of order.
  */
 export class OrderedProducer<Key = Bytes, Value = Bytes> {
   readonly #writer: LazyParts<OrderedWriter>
   readonly #serializers: AnySerializers | undefined
 
-  /** Programs get theirs from `client.orderedProducer()`. @internal */
+  /** Get an instance from `client.orderedProducer()`. @internal */
   constructor (writer: LazyParts<OrderedWriter>, serializers?: AnySerializers) {
     this.#writer = writer
     this.#serializers = serializers
   }
 
-  /** Returns a producer that shares the batches, and so the order, of this one. @internal */
+  /** Returns a producer with these serializers that shares this producer's batches, and so its ordering. @internal */
   serializing<K, V> (serializers: AnySerializers | undefined): OrderedProducer<K, V> {
     if (serializers === undefined) return this as OrderedProducer<never, never> as OrderedProducer<K, V>
     return new OrderedProducer(this.#writer, checkSerializers(serializers))
@@ -71,11 +74,14 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Sends messages of one or several groups to a topic.
-   * @returns where each message is, once all are stored
-   * @throws SendBatchError  some may not be stored: its `results` tell of each
+   * @returns the partition and offset of each message, once all are stored
+   * @throws SendBatchError  if some messages may not be stored; its `results` give the outcome of each
    *
    * @example
-   * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
+   * await producer.sendOrderedMessages('orders', [
+   *   { messageGroup: 'anna', value: 'ordered' },
+   *   { messageGroup: 'anna', value: 'paid' }
+   * ])
    */
   async sendOrderedMessages (
     topic: string,
@@ -91,8 +97,8 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   /**
    * Sends messages of one group to a topic.
    *
-   * @returns where each message is, once all are stored
-   * @throws SendBatchError  some may not be stored: its `results` tell of each
+   * @returns the partition and offset of each message, once all are stored
+   * @throws SendBatchError  if some messages may not be stored; its `results` give the outcome of each
    *
    * @example await producer.sendMessageGroupBatch('orders', 'anna', [{ value: 'ordered' }, { value: 'paid' }])
    */
@@ -122,7 +128,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends one message of the group `orderKey`.
+   * Sends one message, with `orderKey` as its message group.
    *
    * @example await producer.sendOrdered({ orderKey: 'user-123', message: { topic: 'user-events', value: 'login' } })
    */

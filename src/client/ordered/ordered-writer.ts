@@ -1,4 +1,4 @@
-/** Writes messages of groups, each to the partition of its group. */
+/** Writes each ordered message to the partition of its message group. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Admission } from '../admission.ts'
 import { GroupSlots } from './group-slots.ts'
@@ -10,7 +10,7 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 
 export interface GroupedMessage extends RawSend {
   readonly messageGroup: string
-  /** That of the group, once it is known. */
+  /** The partition of the message group, once it is known. */
   partition: number | undefined
 }
 
@@ -25,14 +25,14 @@ export class OrderedWriter {
     this.#writer = new ProducerWriter(router, admission, settings, true, closing)
   }
 
-  /** Resolves when it is stored. Messages of a group are stored in the order of the calls. */
+  /** Resolves when the message is stored. The messages of a group are stored in call order. */
   send (message: GroupedMessage): Promise<SentMessage> {
     return this.#slots.place([message])
       ? this.#writer.messages.send(message, false)
       : this.write([message]).then(([sent]) => sent!)
   }
 
-  /** As {@link send}. @param messages  of one topic */
+  /** Like {@link send}, for several messages of one topic. */
   async write (messages: readonly GroupedMessage[]): Promise<SentMessage[]> {
     if (this.#slots.place(messages)) return await this.#writer.messages.sendBatch(messages, false)
     const bytes = messages.reduce((sum, message) => sum + sizeOf(message), 0)
@@ -49,7 +49,7 @@ export class OrderedWriter {
       const sent = message.partition !== undefined
         ? this.#writer.messages.send(message)
         : new Promise<SentMessage>((resolve, reject) => {
-          // Whoever asked first has it found for all: each goes on with its own trace.
+          // The lookup runs in the async context of the first waiter. Binding lets each message keep its own trace.
           const found = AsyncLocalStorage.bind((partition: number): void => {
             message.partition = partition
             resolve(this.#writer.messages.send(message))

@@ -1,4 +1,4 @@
-/** What the slots of message groups come to, for who looks after a topic. */
+/** Reports to operators how the slots and message groups of a topic map to partitions. */
 import { slotOf } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import { check } from '../errors/broker-error.ts'
@@ -8,14 +8,17 @@ import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 /** How the message groups of a topic are spread. */
 export interface OrderedTopic {
   readonly topic: string
-  /** Slots of each partition; a slot has one message group or, with thousands of them, several. */
+  /**
+   * The number of slots in each partition. A slot usually holds one message group, but may hold several if there are
+   * thousands of groups.
+   */
   readonly slots: readonly number[]
 }
 
 export interface PlacedGroup {
   readonly messageGroup: string
   readonly slot: number
-  /** Null: the group has had no message. */
+  /** The group's partition, or null if its slot has had no message yet. */
   readonly partition: number | null
 }
 

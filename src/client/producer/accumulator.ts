@@ -1,13 +1,13 @@
 /**
- * Gathers calls into batches, each of which is one request. What is called in one turn of the event loop travels together, and one batch
- * fills while the one before is on its way: so batches grow by themselves as the broker gets busy.
+ * Accumulates calls into batches, and sends one request per batch. Calls in the same turn of the event loop share a
+ * batch, and the next batch fills while the previous one is in flight. So batches grow as the broker gets busier.
  *
  * ```
  *  calls -> [ filling ] -> [ full ] -> [ full ] -> one request at a time
  * ```
  *
- * In an outage the time that a batch has waited counts against its timeout. Otherwise each would wait for the whole
- * timeout of all batches before it.
+ * During an outage, a batch's time in the queue counts against its timeout. Otherwise each batch would wait for the
+ * full timeouts of all batches before it.
  */
 import { systemClock } from '../../base/clock.ts'
 import { fillingShare, hasTimeToRetry, isRetriable, type Outage } from '../deadlines.ts'
@@ -17,12 +17,12 @@ export interface QueuedBatch<Batch, Result> {
   readonly response: Promise<Result>
 }
 
-/** Takes calls for one partition. Whoever puts something into a batch waits for its answer. */
+/** Accumulates the calls for one partition. A caller adds to a batch, and then awaits that batch's response. */
 export interface Accumulator<Batch, Result> {
   readonly isIdle: boolean
-  /** What takes calls now. */
+  /** The batch that currently accepts calls. */
   readonly filling: QueuedBatch<Batch, Result>
-  /** Begins another batch: the one that fills is full. */
+  /** Starts a new batch because the current one is full. */
   next(): QueuedBatch<Batch, Result>
 }
 
@@ -37,7 +37,7 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
   readonly #begin: () => Batch
   readonly #send: Send<Batch, Result>
   readonly #timeoutMs: number
-  /** Those that have not left yet, the last one fills. Callers bound how much waits here. */
+  /** The unsent batches, of which the last may still be filling. Callers bound how much is queued here. */
   readonly #queue: Array<UnsentBatch<Batch, Result>> = []
   #isSending = false
   #filling: QueuedBatch<Batch, Result> | undefined
@@ -59,7 +59,7 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
 
   next (): QueuedBatch<Batch, Result> {
     const { promise: response, resolve } = Promise.withResolvers<Result>()
-    response.catch(() => {}) // its callers hear of it
+    response.catch(() => {}) // the batch's callers handle the error
     const queued = { batch: this.#begin(), response, resolve, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs }
     this.#queue.push(queued)
     this.#stopFilling()
@@ -78,7 +78,7 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
     this.#filling = this.#fillingTimer = undefined
   }
 
-  /** @param failure  of the batch before, if that has met an outage */
+  /** @param failure  the error of the previous batch, if it failed because of an outage */
   #sendNext (failure?: unknown): void {
     const queued = this.#queue.shift()
     if (queued === undefined) {
@@ -96,18 +96,20 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
 
 const accumulatorsMax = 10_000
 
-/** The lanes of partitions. Beyond {@link accumulatorsMax} those without work are dropped. */
+/**
+ * The accumulators by topic and partition. When there are {@link accumulatorsMax} of them, the idle ones are dropped.
+ */
 export class Accumulators<Batch, Result, L extends Accumulator<Batch, Result> = SerialAccumulator<Batch, Result>> {
   readonly #accumulators = new Map<string, Array<L | undefined>>()
   readonly #dropped: () => void
   #count = 0
 
-  /** @param dropped  told when partitions that had a lane may get another */
+  /** @param dropped  called after idle accumulators were dropped, so that their partitions may get new ones */
   constructor (dropped: () => void = () => {}) {
     this.#dropped = dropped
   }
 
-  /** @param topic  its name or its id, but always the same of the two */
+  /** @param topic  the topic's name or id; a caller must use one of the two consistently */
   get (topic: string, partition: number): L | undefined {
     return this.#accumulators.get(topic)?.[partition]
   }

@@ -1,9 +1,10 @@
 /**
- * Builds one record batch at a time straight into a buffer that is used again: no object per record.
+ * Builds one record batch at a time directly in a reusable buffer, without allocating an object per record.
  *
  * ```
- *  0 … 60 header, written by finish | record | record | …       record: varint length, then
- *  attributes 0 | varint timestamp delta | varint offset delta | varint key length, key | varint value length, value | varint headers, each
+ *  batch:   header (bytes 0 … 60, written by finish) | record | record | …
+ *  record:  varint length | attributes 0 | varint timestamp delta | varint offset delta
+ *           | varint key length, key | varint value length, value | varint header count, headers
  * ```
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
@@ -17,14 +18,14 @@ import { HeaderBlock } from './header-block.ts'
 import type { BatchSettings } from './producer-options.ts'
 
 const varintBytesMax = 5
-/** A record's own fields at their longest; key, value and headers apart. */
+/** The maximum size of a record's fields, excluding its key, value and headers. */
 const recordOverheadMax = 1 + 6 * varintBytesMax
 const noHeaders = new HeaderBlock()
-/** Many batches hold one message: memory grows with what comes. */
+/** The initial buffer size. Many batches hold a single message, so the buffer starts small and grows on demand. */
 const bytesMin = 4096
-/** Of a batch's attributes. */
+/** The bit in a batch's attributes that marks it as transactional. */
 const transactionalFlag = 0x10
-/** The timestamp delta must stay a short varint; a batch is closed long before. */
+/** The timestamp delta must fit into a 32-bit varint. A record beyond this bound starts a new batch. */
 const timestampDeltaMax = 2 ** 30
 
 export class BatchBuilder {
@@ -32,11 +33,11 @@ export class BatchBuilder {
   #bytes: Buffer
   #at = batchHeaderBytes
   #count = 0
-  /** Records count from there: the time of the first one, by default. */
+  /** The base for the records' timestamp deltas; by default the timestamp of the first record. */
   #baseTimestamp: number | undefined
   #maxTimestamp = 0
 
-  /** @param targetBytes  a batch is full there; a single record may be larger */
+  /** @param targetBytes  the size at which a batch is full; a single record may exceed it */
   constructor (targetBytes: number, baseTimestamp?: number) {
     this.#target = targetBytes
     this.#baseTimestamp = baseTimestamp
@@ -47,12 +48,15 @@ export class BatchBuilder {
     return this.#count
   }
 
-  /** Of the batch so far. */
+  /** The current size of the batch, before compression. */
   get bytes (): number {
     return this.#at
   }
 
-  /** Adds a record, unless the batch is too full for it: then it returns false and the caller begins another. A first record always fits. */
+  /**
+   * Adds a record, or returns false if it does not fit and the caller must start a new batch. The first record always
+   * fits.
+   */
   append (
     key: Uint8Array | null,
     value: Uint8Array | string | null,
@@ -86,7 +90,7 @@ export class BatchBuilder {
     return true
   }
 
-  /** Returns its records in two batches, of which the first one gets `count`. */
+  /** Splits the records into two new batches, of which the first gets `count` records. */
   split (count: number): [BatchBuilder, BatchBuilder] {
     const base = this.#baseTimestamp!
     const parts: [BatchBuilder, BatchBuilder] = [
@@ -105,7 +109,7 @@ export class BatchBuilder {
     return parts
   }
 
-  /** Returns the whole batch: a view that is valid until {@link reset}, or a copy where it was compressed. */
+  /** Returns the encoded batch. It is a view that is valid until {@link reset}, or a copy if it is compressed. */
   finish (codec: Codec, producer: ProducerIdentity | undefined, baseSequence: number, isTransactional = false): Buffer {
     let batch = this.#bytes.subarray(0, this.#at)
     if (codec !== 0) {
@@ -160,10 +164,10 @@ function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** @param length  -1: null */
+/** Returns the encoded size of a key or value. @param length  -1 for null */
 const fieldBytes = (length: number): number => varintLength(length) + Math.max(length, 0)
 
-/** Small batches do not become smaller. */
+/** Returns the codec for a batch. Small batches stay uncompressed, because compression would not shrink them. */
 export const codecFor = (
   { bytes }: BatchBuilder,
   { compression, compressionThreshold }: Pick<BatchSettings, 'compression' | 'compressionThreshold'>

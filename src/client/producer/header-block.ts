@@ -1,4 +1,4 @@
-/** The headers of one record as they stand in it, without their number; made again and again in the same memory. */
+/** Encodes the headers of one record, without the header count, in a buffer that is reused for each record. */
 import { varintLength, writeVarint } from '../../record/varint.ts'
 import type { Bytes, RawMessage } from '../arguments.ts'
 
@@ -22,7 +22,7 @@ export class HeaderBlock {
     return this.#length
   }
 
-  /** Valid until the next {@link clear}. */
+  /** The encoded headers. The view is valid until the next {@link clear}. */
   get bytes (): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }
@@ -38,7 +38,7 @@ export class HeaderBlock {
     for (const name in headers) {
       const given = headers[name]!
       const all = repeatedHeaders?.[name]
-      // A header that the program has replaced since it consumed the message is sent as it is now.
+      // If the program replaced a repeated header after consuming the message, only the new value is sent.
       const value = Array.isArray(all) && all.at(-1) === given ? all : given
       if (Array.isArray(value)) { for (const each of value) this.add(name, each) }
       else this.add(name, value as Bytes | null)

@@ -1,6 +1,6 @@
-/** The parts of a producer that its first call loads. Calls reach them in the order in which they were made. */
+/** Loads a producer's implementation on its first call. Calls reach the implementation in their original order. */
 export class LazyParts<Parts> {
-  /** Set once calls need not wait any more. Hot paths look here first, because each promise costs. */
+  /** Set once calls no longer need to wait. Hot paths check this field first to save a promise. */
   loaded: Parts | undefined
   readonly #load: () => Promise<Parts>
   #loading: Promise<Parts> | undefined
@@ -9,11 +9,11 @@ export class LazyParts<Parts> {
     this.#load = load
   }
 
-  /** Calls `use` at once if the parts are loaded, and otherwise behind the calls that wait for them. */
+  /** Calls `use` at once if the parts are loaded, and otherwise after the earlier calls that wait for them. */
   use<T> (use: (parts: Parts) => Promise<T>): Promise<T> {
     if (this.loaded !== undefined) return use(this.loaded)
     this.#loading ??= this.#load().then(parts => {
-      // Later calls wait for nothing, and must not overtake those that still do.
+      // `loaded` is set in a later turn, so that new calls cannot overtake those that are still waiting.
       setImmediate(() => {
         this.loaded = parts
       })

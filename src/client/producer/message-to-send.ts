@@ -1,4 +1,4 @@
-/** A message that a program gives to a producer, and what became of it. */
+/** The messages that a producer accepts, their validation, and the results of sending them. */
 import { suggestion } from '../../base/text/nearest.ts'
 import {
   allowedDuration,
@@ -16,31 +16,43 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Partitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
 
-/** A message to send. One that was consumed can be passed on as it is, with another topic: then it gets a partition and a time of its own. */
+/**
+ * A message to send. To forward a consumed message, pass it with another topic. It then gets a new partition and
+ * timestamp.
+ */
 export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
   extends ProduceMessage<Key, Value, Header>
 {
-  /** Consumers get the message after this time, counted from its arrival at the broker. */
+  /** Delays delivery to consumers by this duration, counted from the message's arrival at the broker. */
   readonly delay?: Duration | undefined
 }
 
-/** A serialized message for `send`, whose headers may have lists. */
+/** A serialized message for `send`, whose header values may be lists. */
 export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue>
 
 /** Where a message was stored. */
 export interface SentMessage {
   readonly topic: string
   readonly partition: number
-  /** Its position in the partition; -1 with `acks: 'none'`, as nobody says, and with a `delay`, as it has none yet. */
+  /**
+   * The message's position in the partition. It is -1 with `acks: 'none'`, because the broker sends no response, and
+   * with a `delay`, because the message has no offset yet.
+   */
   readonly offset: number
-  /** With a `delay`, outside a transaction: the id by which `client.delayedProducer()` queries and cancels it. */
+  /**
+   * The id with which `client.delayedProducer()` can query or cancel the message. It is set only for a message with a
+   * `delay` that was sent outside a transaction.
+   */
   readonly id?: string
 }
 
-/** Some messages of a `sendBatch` are not stored, or nobody knows whether they are. Its code is that of the first failure, or `OUTCOME_UNKNOWN` if one has it. */
+/**
+ * Some messages of a `sendBatch` call were not stored, or their outcome is unknown. The code is `OUTCOME_UNKNOWN` if
+ * any failure has that code, and otherwise the code of the first failure.
+ */
 export class SendBatchError extends RingMQError {
   override name = 'SendBatchError'
-  /** For each message, in their order: where it is, or why it may not be stored. */
+  /** The outcome of each message, in order: where it was stored, or its error. */
   readonly results: ReadonlyArray<SentMessage | Error>
 
   constructor (results: ReadonlyArray<SentMessage | Error>) {
@@ -59,8 +71,8 @@ export const produceFields: readonly string[] = ['topic', 'value', 'key', 'heade
 export const sendFields: readonly string[] = [...produceFields, 'delay']
 
 /**
- * Returns undefined if nothing is wrong with the message. A field that the call does not know gets a warning.
- * @param fields  those that the call knows
+ * Returns an error if the message is invalid, and undefined otherwise. An unknown field causes a warning.
+ * @param fields  the fields that the calling method supports
  */
 export function messageToSendProblem (
   message: RawSend,
@@ -75,7 +87,7 @@ export function messageToSendProblem (
   }
   if (isPassedOn(message, partitioner)) return undefined
   for (const name in message) {
-    // Comparing with the usual names first keeps the loop cheap enough for each message.
+    // Checking the common names first keeps this loop cheap enough to run for every message.
     if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
       warnOfField(message, name, fields)
     }
@@ -99,16 +111,19 @@ function warnOfField (message: object, name: string, fields: readonly string[]):
   warnOnce(`the field ${name} of a message has no effect in this call${suggestion(name, fields)}`, name)
 }
 
-/** Whether it was consumed: then its partition and its time are those of where it was read, and do not count. */
+/**
+ * Whether this is a consumed message that is being forwarded. Its partition and timestamp describe its source, and are
+ * ignored.
+ */
 export const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean =>
   'offset' in message && partitioner !== 'manual'
 
-/** The partition that the program has chosen; undefined: the producer chooses. */
+/** Returns the partition that the program has chosen, or undefined if the producer should choose. */
 export function namedPartition (message: RawMessage, partitioner: Partitioner): number | undefined {
   return message.partition === undefined || isPassedOn(message, partitioner) ? undefined : message.partition
 }
 
-/** The time that the program has given the message, in milliseconds since 1970; undefined: it gets the present time. */
+/** Returns the timestamp that the program has set, in milliseconds since 1970, or undefined for the current time. */
 export function namedTimestamp (message: RawMessage, partitioner: Partitioner): number | undefined {
   return message.timestamp === undefined || isPassedOn(message, partitioner) ? undefined : momentMs(message.timestamp)
 }
@@ -117,7 +132,7 @@ export function namedTimestamp (message: RawMessage, partitioner: Partitioner): 
 export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)
 
-/** Warns of options after the message. A number is tolerated, because `map` and `forEach` pass an index there. */
+/** Warns if options are passed after the message. A number is tolerated, because `map` and `forEach` pass an index. */
 export function warnOfSendOptions (extra: unknown): void {
   if (typeof extra !== 'string' && (typeof extra !== 'object' || extra === null)) return
   warnOnce("calls that send ignore options after the message: write { topic, value, delay: '1h' }")

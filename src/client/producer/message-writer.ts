@@ -1,4 +1,4 @@
-/** Puts messages into the batches of their partitions, in the order in which they are sent. */
+/** Appends messages to the batches of their partitions, in the order of the calls. */
 import { systemClock } from '../../base/clock.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
@@ -21,19 +21,19 @@ import { traceSend, tracesSends } from '../tracing/tracing.ts'
 
 type MessageAccumulator = Accumulator<BatchBuilder, BatchResponse>
 
-/** A message in a batch that is not answered for yet. */
+/** A message in a batch that has not been acknowledged yet. */
 interface Placed {
   readonly queued: QueuedBatch<BatchBuilder, BatchResponse>
-  /** Its offset is the message's place in the batch, until the batch is answered for. */
+  /** The result for the caller. Until the batch is acknowledged, `offset` holds the message's index in the batch. */
   readonly sent: { readonly topic: string, readonly partition: number, offset: number }
 }
 
 export interface MessageWriterOptions {
   readonly settings: BatchSettings
   readonly accumulatorOf: (topic: KnownTopic, partition: number) => MessageAccumulator
-  /** What is sent belongs to a call that was let in before: see {@link Admission.enter}. */
+  /** Whether sends are steps of a call that was admitted earlier; see {@link Admission.enter}. */
   readonly isPart: boolean
-  /** Takes the messages that have a `delay`. */
+  /** Sends the messages that have a `delay`. */
   readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
 }
 
@@ -43,7 +43,7 @@ export class MessageWriter {
   readonly #options: MessageWriterOptions
   readonly #choice: PartitionChoice
   readonly #headers = new HeaderBlock()
-  /** By topic: the last messages that wait until it is known. None behind them may overtake them. */
+  /** For each topic, the latest call that waits for its metadata. Later messages must queue behind that call. */
   readonly #waiting = new Map<string, Promise<Placed[]>>()
 
   constructor (router: TopicRouter, admission: Admission, options: MessageWriterOptions) {
@@ -54,8 +54,8 @@ export class MessageWriter {
   }
 
   /**
-   * Resolves when the message is stored. It is in its batch before this first waits, unless its topic is not known yet.
-   * What it holds while it waits is most of what a call costs, so that is little.
+   * Resolves when the message is stored. The message is appended to its batch synchronously, unless the topic's
+   * metadata is not cached yet. The call keeps little state while it waits, because that state is most of its cost.
    */
   send (message: RawSend, isPart = this.#options.isPart): Promise<SentMessage> {
     if (!tracesSends()) return this.sendUntraced(message, isPart)
@@ -67,7 +67,7 @@ export class MessageWriter {
     )
   }
 
-  /** As {@link send}, for a caller that has its own span. */
+  /** Like {@link send}, for a caller that has its own span. */
   sendUntraced (message: RawSend, isPart: boolean): Promise<SentMessage> {
     return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
@@ -87,7 +87,7 @@ export class MessageWriter {
     }
   }
 
-  /** As {@link send}. @throws SendBatchError  if some are sent, and some may not be stored */
+  /** Like {@link send}, for several messages. @throws SendBatchError  if some of them may not be stored */
   async sendBatch (messages: readonly RawSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
     if (!tracesSends()) return await this.#sendBatch(messages, isPart)
     return await traceSend(
@@ -126,12 +126,12 @@ export class MessageWriter {
     return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
   }
 
-  /** Resolves when all is in batches that was sent until now. */
+  /** Resolves when all messages sent so far have been appended to batches. */
   async gathered (): Promise<void> {
     await Promise.allSettled(this.#waiting.values())
   }
 
-  /** As `#place` for one message, without its lists. Undefined: the message has to wait for its topic. */
+  /** Like `#place` for one message, but without arrays. It returns undefined if the message must wait for metadata. */
   #placeAtOnce (message: RawSend): Placed | undefined {
     const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic)
       ? undefined
@@ -150,9 +150,9 @@ export class MessageWriter {
   async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
     const names = new Set(messages.map(({ topic }) => topic))
     const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
-    // Asked at once, so that all who wait for a topic share one answer.
+    // The lookup starts at once, so that all calls that wait for a topic share one request.
     const found = this.#find(messages)
-    found.catch(() => {}) // `placed` tells, in its turn
+    found.catch(() => {}) // `placed` reports the error, in call order
     const placed = before.then(async () => await found).then(topics => this.#put(messages, topics))
     for (const name of names) this.#waiting.set(name, placed)
     try {
@@ -162,7 +162,7 @@ export class MessageWriter {
     }
   }
 
-  /** Undefined: one is not known, or may have got more partitions. */
+  /** Returns each message's cached topic, or undefined if a topic is not cached or lacks a requested partition. */
   #topicsOf (messages: readonly RawSend[]): KnownTopic[] | undefined {
     const topics: KnownTopic[] = []
     let topic: KnownTopic | undefined
@@ -186,13 +186,13 @@ export class MessageWriter {
     return messages.map(({ topic }) => topics.get(topic)!)
   }
 
-  /** The message names a partition that the topic does not have. */
+  /** Whether the message names a partition that the topic does not have. */
   #isBeyond (message: RawSend, { partitions }: KnownTopic): boolean {
     return message.partition !== undefined &&
       (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
-  /** All or, if one of them is wrong, none. */
+  /** Appends all the messages, or none if one of them is too large. */
   #put (messages: readonly RawSend[], topics: readonly KnownTopic[]): Placed[] {
     for (let i = 0; i < messages.length; i++) this.#check(messages[i]!, topics[i]!)
     const nowMs = systemClock.wallMs()
@@ -201,7 +201,7 @@ export class MessageWriter {
 
   #check (message: RawSend, topic: KnownTopic): void {
     const { name, bytesMax } = topic
-    // Text has up to three bytes for each of its characters. Compression may make room for more.
+    // A string takes at most three UTF-8 bytes per code unit. With compression an oversized message may still fit.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
     if (bytes > bytesMax) {
@@ -229,11 +229,11 @@ export class MessageWriter {
   }
 }
 
-/** What a message of a batch takes besides key and value while it waits. */
+/** The estimated memory of a message in a waiting `sendBatch` call, excluding its key and value. */
 const placedBytes = 100
 export const sizeOf = ({ key, value }: RawSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 
-/** Waits for the answers to several batches. */
+/** Waits for the responses to the messages' batches, and returns each message's offset or error. */
 async function locate (
   placed: readonly Placed[]
 ): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
@@ -256,7 +256,10 @@ async function locate (
   return { results, hasFailed }
 }
 
-/** @throws SendBatchError  if one of several has failed; the error itself for a single message */
+/**
+ * Returns the results if all succeeded.
+ * @throws SendBatchError  if one of several messages failed; a single message's error is thrown as it is
+ */
 export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessage[] {
   if (results.some(result => result instanceof Error)) {
     throw results.length === 1 ? results[0] : new SendBatchError(results)
@@ -267,7 +270,7 @@ export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessa
 const asError = (error: Error): Error => error
 const offsetFrom = (baseOffset: number, index: number): number => baseOffset < 0 ? -1 : baseOffset + index
 
-/** Of a message in a batch that may have been split. */
+/** Returns the offset of a message in a batch that may have been split. */
 async function offsetIn (response: BatchResponse, index: number): Promise<number> {
   if (typeof response === 'number') return offsetFrom(response, index)
   const { first, count, second } = response

@@ -1,16 +1,16 @@
-/** A batch that a partition has not answered for yet, and what its failures mean. */
+/** The state of an unacknowledged batch, and the classification of its failures. */
 import type { BatchBuilder } from './batch-builder.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { hasTimeToRetry, isRetriable } from '../deadlines.ts'
 import type { QueuedBatch } from './accumulator.ts'
 
-/** Where the first message of a batch is, -1 if nobody says; or the two batches that it became. */
+/** The base offset of a stored batch (-1 if unknown), or the two batches that it was split into. */
 export type BatchResponse = number | Split
 
 interface Split {
   readonly first: Promise<BatchResponse>
-  /** Messages in the first one. */
+  /** The number of messages in the first batch. */
   readonly count: number
   readonly second: Promise<BatchResponse>
 }
@@ -18,25 +18,25 @@ interface Split {
 export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
   readonly resolve: (response: BatchResponse) => void
   readonly reject: (error: unknown) => void
-  /** It takes no more records. */
+  /** Whether the batch is closed to further records. */
   isFull: boolean
-  /** It has waited long enough for more. */
+  /** Whether the batch has finished lingering. */
   isDue: boolean
-  /** As it is sent; undefined: without numbers yet. */
+  /** The encoded batch, or undefined until it has been given sequence numbers. */
   records: Buffer | undefined
   sequence: number
-  /** From then on it is not sent again. Undefined: it is still lingering. */
+  /** The time after which the batch is no longer retried. It is undefined while the batch lingers. */
   deadlineMs: number | undefined
-  /** Of the last attempt. */
+  /** The error of the last attempt. */
   failure: unknown
-  /** The place of a message because of which the broker refused all. */
+  /** The index of the record that caused the broker to reject the whole batch. */
   badRecord: number | undefined
-  /** An attempt failed that may have stored it. */
+  /** Whether a failed attempt may have stored the batch. */
   mayBeStored: boolean
   hasNewEpoch: boolean
 }
 
-/** Refusals that may end, and that come before anything is written. */
+/** The retriable errors that a broker returns before it has written anything. */
 const unstored: ReadonlySet<string> = new Set([
   'NOT_ENOUGH_REPLICAS',
   'LEADER_NOT_AVAILABLE',
@@ -45,7 +45,7 @@ const unstored: ReadonlySet<string> = new Set([
 
 export function openBatch (batch: BatchBuilder): OpenBatch {
   const { promise: response, resolve, reject } = Promise.withResolvers<BatchResponse>()
-  response.catch(() => {}) // its callers hear of it
+  response.catch(() => {}) // the batch's callers handle the error
   return {
     batch,
     response,
@@ -63,18 +63,21 @@ export function openBatch (batch: BatchBuilder): OpenBatch {
   }
 }
 
-/** Resolves when a batch is answered for with all that it was split into, whatever the answer. */
+/** Resolves when a batch, and all batches that it was split into, have succeeded or failed. */
 export async function settled (response: Promise<BatchResponse>): Promise<void> {
   const reply = await response.catch(() => -1)
   if (typeof reply === 'object') await Promise.all([settled(reply.first), settled(reply.second)])
 }
 
-/** Whether there is hope, and time, for another attempt. @param isNumbered  it may come twice */
+/**
+ * Whether the failure is retriable and there is time for another attempt.
+ * @param isNumbered  whether the batch has sequence numbers, which make it safe to send twice
+ */
 export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknown, isNumbered: boolean): boolean {
   return isRetriable(failure) && (isNumbered || failure instanceof BrokerError) && hasTimeToRetry(deadlineMs)
 }
 
-/** Whether an attempt that failed so may have stored the batch. */
+/** Whether an attempt that failed with this error may have stored the batch. */
 export function mayBeStored (failure: unknown): boolean {
   if (!(failure instanceof BrokerError)) return failure instanceof ConnectionError || failure instanceof ClosedError
   return failure.code === 'UNKNOWN_SERVER_ERROR' || (failure.canRetry && !unstored.has(failure.code))

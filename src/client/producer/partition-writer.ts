@@ -1,22 +1,24 @@
 /**
- * Writes batches to one partition, in order, with several of them under way.
+ * Writes batches to one partition in order, with several of them in flight.
  *
  * ```
- *  records -> [ fills ] -> [ full ] [ full ] -> [ under way ] [ under way ] … -> answered, the first one first
- *                              ^                        |
- *                              +----- a failure --------+   nothing more leaves until all under way are answered
+ *  records -> [ filling ] -> [ full ] [ full ] -> [ in flight ] [ in flight ] … -> acknowledged, oldest first
+ *                                ^                        |
+ *                                +----- a failure --------+   sending stops until all in flight have completed
  * ```
- * A full batch leaves at once. One that still fills leaves when nothing is under way, so batches grow as the broker gets busy.
+ * A full batch is sent at once. A partly filled batch is sent when nothing is in flight, so batches grow as the broker
+ * gets busier.
  *
- * With acks=all batches are numbered, and the partition stores one that comes again only once. After a failure the first batch that is not
- * answered for decides:
+ * With acks=all, batches carry sequence numbers, so the partition stores a retried batch only once. After a failure,
+ * the error of the oldest unacknowledged batch determines what happens:
  *
- * - A leader has moved or a connection broke: all are sent again as they are.
- * - The batch is refused: those behind it were refused too, as a number was missing. They follow with new numbers. If single messages are at
- *   fault, it is split until those are alone.
- * - The partition does not know what this producer wrote before, as after a topic was made anew: all begin anew, in the next epoch.
- * - Its time is up, and nobody knows whether it is stored: the same is said of others of which nobody knows that. The rest follows in the next
- *   epoch, from which on the partition refuses what still arrives late.
+ * - The leader moved or the connection broke: all batches are resent unchanged.
+ * - The batch was rejected: the later batches were rejected too, because of the sequence gap, and are resent with new
+ *   numbers. If individual messages caused the error, the batch is split until those messages are isolated.
+ * - The partition has no state for this producer, for example because the topic was recreated: all batches restart at
+ *   sequence 0 in the next epoch.
+ * - The batch timed out and may have been stored: it fails with OUTCOME_UNKNOWN, as do all others that may have been
+ *   stored. The rest are resent in the next epoch, which makes the partition reject late batches of the old one.
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -38,27 +40,30 @@ import { isForgotten, ProducerSequence } from './producer-sequence.ts'
 export interface PartitionWriterOptions {
   readonly topic: string
   readonly partition: number
-  /** -1 waits for all in-sync replicas, 1 for the leader, 0 for nobody. */
+  /** -1 waits for all in-sync replicas, 1 waits for the leader, and 0 does not wait. */
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
   readonly compressionThreshold: number
-  /** A batch is full there, or a little below what the topic takes. */
+  /** The size at which a batch is full. It is capped slightly below the topic's limit. */
   readonly batchBytes: number
-  /** How long a batch waits for more; Infinity: until it is full or pushed. */
+  /** How long a batch waits for more records. With Infinity it waits until it is full or pushed. */
   readonly lingerMs: number
-  /** Once it is aborted, batches do not linger. */
+  /** Once this signal is aborted, batches no longer linger. */
   readonly closing?: AbortSignal
-  /** What comes behind a batch that fails for good fails as well. */
+  /** If true, a batch that fails permanently also fails all later batches. */
   readonly stopsAtFailure?: boolean
-  /** Gets the number of messages that the topic's deduplication has left out of a batch. */
+  /** Receives the number of messages that the topic's deduplication dropped from a batch. */
   readonly onDuplicates?: (count: number) => void
 }
 
-/** So many batches of a producer a partition recognises when they come again. */
+/** A partition recognises retries of only this many recent batches of a producer. */
 const inFlightMax = 5
-/** Of the largest batch that a topic takes: compression can make one longer. */
+/** The fraction of the topic's batch size limit that is used, because compression can make a batch larger. */
 const usableShare = 0.95
-/** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
+/**
+ * The result to assume if there is none. That is normal with acks=0. Otherwise the response omitted the partition, and
+ * the batch's outcome is unknown.
+ */
 const noResponse = (acks: number): ProduceResult => ({
   errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
   errorMessage: null,
@@ -69,9 +74,9 @@ const noResponse = (acks: number): ProduceResult => ({
 export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse> {
   readonly #router: TopicRouter
   readonly #options: PartitionWriterOptions
-  /** Those that are not answered for, the oldest first. The last one may fill. */
+  /** The unacknowledged batches, oldest first. The last one may still be filling. */
   #batches: OpenBatch[] = []
-  /** How many of them, from the first on, were sent over this connection and have no answer. */
+  /** The number of batches at the front of the queue that are in flight on the current connection. */
   #inFlight = 0
   #connection: Connection | undefined
   #hasFailed = false
@@ -80,11 +85,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #lastFailure: unknown
   #isRunning = false
   #whenStopped: () => void = () => {}
-  /** Of the batch that fills. It must not keep a process alive that has nothing else to do. */
+  /** The linger timer of the filling batch. It is cleared when the writer goes idle, so that the process can exit. */
   #lingering: NodeJS.Timeout | undefined
   /** With acks=all the writer requests a producer id for this partition alone. */
   readonly #sequence = new ProducerSequence()
-  /** Memory to use again. While there is nothing to send, the garbage collector may have it. */
+  /** Builders for reuse. While the writer is idle they are held only weakly, so that they can be garbage-collected. */
   #spares: BatchBuilder[] | undefined = []
   #restingSpares: WeakRef<BatchBuilder[]> | undefined
 
@@ -97,12 +102,12 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return this.#batches.length === 0
   }
 
-  /** Batches that are not answered for, with the one that fills. */
+  /** The number of unacknowledged batches, including the filling one. */
   get count (): number {
     return this.#batches.length
   }
 
-  /** What takes records now; undefined: nothing, until {@link next}. */
+  /** The batch that currently accepts records, or undefined if {@link next} must start one. */
   get open (): QueuedBatch<BatchBuilder, BatchResponse> | undefined {
     const last = this.#batches.at(-1)
     return last?.isFull === true ? undefined : last
@@ -132,7 +137,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return batch
   }
 
-  /** Ends the batch that fills: it takes no more. */
+  /** Closes the filling batch to further records, and makes it ready to send. */
   close (): void {
     const last = this.#batches.at(-1)
     if (last === undefined || last.isFull) return
@@ -140,13 +145,13 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#leave(last)
   }
 
-  /** Sends what has gathered when nothing is under way any more. */
+  /** Ends the linger time of the filling batch, so that it is sent as soon as nothing is in flight. */
   push (): void {
     const last = this.#batches.at(-1)
     if (last !== undefined) this.#leave(last)
   }
 
-  /** Sends what has gathered, and resolves when all is answered that came until now. */
+  /** Sends the accumulated records, and resolves when all current batches have succeeded or failed. */
   async flush (): Promise<void> {
     this.push()
     await Promise.all(this.#batches.map(async ({ response }) => await settled(response)))
@@ -204,11 +209,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return (await this.#router.leaderOf(topic, partition, isAgain)).connection
   }
 
-  /** Sends what may leave now. */
+  /** Sends the batches that are ready, up to the in-flight limit. */
   #send (): void {
     const connection = this.#connection
     if (connection === undefined) return
-    // Without numbers a batch could overtake one that is sent again.
+    // Without sequence numbers, a batch could overtake an earlier one that is being retried.
     const most = this.#options.acks === -1 ? inFlightMax : 1
     while (!this.#hasFailed && this.#inFlight < most) {
       const batch = this.#batches[this.#inFlight]
@@ -252,7 +257,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#send()
   }
 
-  /** Writes to the connection before it first waits, so batches keep their order. */
+  /** Sends one batch. It writes to the connection before its first await, so batches keep their order. */
   async #produce (batch: OpenBatch, connection: Connection): Promise<number> {
     const { topic, partition, acks } = this.#options
     const { batch: builder } = batch
@@ -266,7 +271,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } =
       await produceBatch(connection, options, batch.records) ?? noResponse(acks)
-    // It came again, and so late that the partition does not know any more where it is.
+    // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
     checkTopic(topic, errorCode, errorMessage)
@@ -274,7 +279,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return baseOffset
   }
 
-  /** Decides after a failure, when nothing is under way. */
+  /** Handles a failure once no batch is in flight. */
   #handleFailure (): void {
     const [first] = this.#batches
     if (first?.failure === undefined) return
@@ -286,11 +291,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       this.#renumber(true)
     } else if (badRecord !== undefined && count > 1) this.#split(first, Math.min(Math.max(badRecord, 1), count - 1))
     else this.#giveUp([first], failure)
-    // The leader itself has refused it, so nobody needs to look for another.
+    // If the leader itself rejected the batch permanently, no back-off or leader lookup is needed.
     if (failure instanceof BrokerError) this.#hasFailed = failure.canRetry
   }
 
-  /** @param count  of messages in the first of the two */
+  /** Replaces a batch with two smaller ones. @param count  the number of messages in the first of them */
   #split (batch: OpenBatch, count: number): void {
     const [first, second] = batch.batch.split(count).map(openBatch) as [OpenBatch, OpenBatch]
     first.isFull = second.isFull = true
@@ -301,7 +306,10 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     batch.resolve({ first: first.response, count, second: second.response })
   }
 
-  /** The others go on. @param batches  from the first one on */
+  /**
+   * Fails batches permanently. The rest continue with new sequence numbers, unless `stopsAtFailure` is set.
+   * @param batches  a prefix of the queue
+   */
   #giveUp (batches: readonly OpenBatch[], failure: unknown): void {
     const [first] = batches
     if (first === undefined) return
@@ -313,8 +321,9 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   }
 
   /**
-   * Gives new numbers to all batches. Those that may be stored cannot have others, so nobody will know what became of them.
-   * @param isNewEpoch  in the next epoch
+   * Makes all batches take new sequence numbers. A batch that may have been stored could then be duplicated, so it
+   * fails with OUTCOME_UNKNOWN instead.
+   * @param isNewEpoch  whether to move to the next epoch in any case
    */
   #renumber (isNewEpoch = false): void {
     const maybeStored = this.#batches.filter(({ mayBeStored }) => mayBeStored)

@@ -1,4 +1,4 @@
-/** Chooses partitions for messages: as the message says, or those with the same key go to the same one, or in turn, or by chance. */
+/** Chooses a partition for a message that does not name one: by key hash, round-robin, or at random. */
 import { cryptoRandom } from '../../base/prng.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
@@ -10,19 +10,22 @@ type Partitions = Pick<TopicInfo, 'partitions'>
 interface Rotation {
   readonly topic: Partitions
   count: number
-  /** Where messages without a key go in the turn `turn` of the event loop. */
+  /** The partition for messages without a key during the event loop turn `turn`. */
   partition: number
   turn: number
 }
 
 export class PartitionChoice {
   readonly #partitioner: Partitioner
-  /** Messages without a key go to one partition in a turn of the event loop, and to the next one in the next. */
+  /** Counts event loop turns. Messages without a key stick to one partition per turn, and then move to the next. */
   #turn = 0
   #turnEnds = false
-  /** Each topic has its own: with a shared one, a program that alternates between two would use half of each. */
+  /**
+   * Each topic has its own rotation. With a shared one, a program that alternates between two topics would use only
+   * half of the partitions of each.
+   */
   readonly #rotations = new WeakMap<Partitions, Rotation>()
-  /** Most messages go to the topic of the message before, and need no lookup. */
+  /** The last rotation used. Most messages go to the same topic as the previous one, and so need no lookup. */
   #last: Rotation | undefined
 
   constructor (partitioner: Partitioner = 'key') {

@@ -1,4 +1,4 @@
-/** What programs can say about a producer, and what it comes to. */
+/** The options of producers, their validation, and the settings derived from them. */
 import type { Codec } from '../../record/compression.ts'
 import {
   allowedDuration,
@@ -13,25 +13,31 @@ import {
 import { invalidArgument } from '../errors/error.ts'
 import type { SerializerOptions } from './serializers.ts'
 
-/** The first of each is the default. */
+/** The allowed values of each option. The first one is the default. */
 const choices = {
   acks: ['all', 'leader', 'none'],
   partitioner: ['key', 'round-robin', 'random', 'manual'],
   compression: ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 } as const satisfies Record<string, readonly string[]>
 
-/** Who must have a message before its `send` resolves. */
+/** Which replicas must acknowledge a message before `send` resolves. */
 export type Acks = typeof choices.acks[number]
 /** How a producer chooses the partition of a message. */
 export type Partitioner = typeof choices.partitioner[number]
 /** How a producer compresses batches. */
 export type Compression = typeof choices.compression[number] & keyof typeof Codec
 
-/** Options of whatever runs transactions. */
+/** Options of producers and consumers that run transactions. */
 export interface TransactionIdOptions {
-  /** Names this producer for the cluster, for its transactions. Of those with the same id only the one that started last can go on. By default it is random. */
+  /**
+   * Identifies this producer's transactions to the cluster. A newer producer with the same id fences the older one. By
+   * default the id is random.
+   */
   readonly transactionalId?: string | undefined
-  /** Longest time for a transaction, 60 s by default: then it is aborted, whatever its work does. Brokers allow 15 minutes by default. */
+  /**
+   * The time limit for a transaction; 60 s by default. After that it is aborted, even if its callback is still running.
+   * Brokers allow up to 15 minutes by default.
+   */
   readonly timeout?: Duration | undefined
 }
 
@@ -40,26 +46,31 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
   extends TransactionIdOptions, SerializerOptions<Key, Value>
 {
   /**
-   * Who must have a message before its `send` resolves: `all` replicas that are in sync, which is the default and the only one that stores
-   * each message once; the partition's `leader`; or `none`, which tells nobody of a loss. Transactions always wait for all.
+   * Which replicas must acknowledge a message before `send` resolves. `all`, the default, waits for all in-sync
+   * replicas, and is the only mode that stores each message exactly once. `leader` waits for the partition's leader.
+   * `none` does not wait, so losses go unreported. Transactions always use `all`.
    */
   readonly acks?: Acks | undefined
   /**
-   * Chooses the partition of messages that do not name one: by the hash of the `key`, as Kafka's Java client does, and without a key one
-   * partition now and the next one later; `round-robin` and `random` ignore the key; `manual` refuses such messages.
+   * How to choose the partition of a message that does not name one. `key`, the default, hashes the key as Kafka's Java
+   * client does, and rotates messages without a key over the partitions. `round-robin` and `random` ignore the key.
+   * `manual` rejects such messages.
    */
   readonly partitioner?: Partitioner | undefined
-  /** Longest time for which a message waits for others to travel with; 0 by default. What is sent at once travels together without it. */
+  /**
+   * How long a message may wait for others to fill its batch; 0 by default. Messages that are sent in the same turn of
+   * the event loop are batched even with 0.
+   */
   readonly linger?: Duration | undefined
-  /** Bytes at which a batch is full, 1,000,000 by default. The topic's `max.message.bytes` bounds it as well. */
+  /** The size at which a batch is full; 1,000,000 bytes by default. The topic's `max.message.bytes` also limits it. */
   readonly batchBytes?: Size | undefined
   /** How batches are compressed; `none` by default. */
   readonly compression?: Compression | undefined
-  /** Smaller batches are not compressed; 1,024 bytes by default. */
+  /** Batches below this size are not compressed; 1,024 bytes by default. */
   readonly compressionThreshold?: Size | undefined
 }
 
-/** How messages become batches. */
+/** The settings that control how messages are partitioned and batched. */
 export interface BatchSettings {
   readonly partitioner: Partitioner
   readonly batchBytes: number

@@ -1,14 +1,14 @@
 /**
- * The producer id, epoch and sequence numbers of the batches for one partition. With them the partition stores a
- * retried batch only once, and rejects a batch that follows a gap.
+ * The producer id, epoch and sequence numbers of the batches for one partition. They let the partition store a retried
+ * batch only once, and reject a batch that follows a gap.
  *
  * | outcome of a batch | what the writer does |
  * |---|---|
- * | stored | goes on behind its sequence numbers |
+ * | stored | continues after its sequence numbers |
  * | response lost | retries it with the same numbers |
  * | rejected at the first attempt | gives its numbers to the next batch |
- * | producer unknown ({@link isForgotten}) | restarts at 0 with another epoch or producer id |
- * | still unknown at the deadline, or rejected on a retry | the same, because its numbers may be taken |
+ * | producer unknown ({@link isForgotten}) | restarts at 0 with a new epoch or producer id |
+ * | still unknown at the deadline, or rejected on a retry | also restarts, because its numbers may have been used |
  */
 import type { Codec } from '../../record/compression.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
@@ -20,9 +20,9 @@ const epochMax = 32_767
 const sequenceEnd = 2 ** 31
 
 export class ProducerSequence {
-  /** Undefined: batches carry no sequence numbers. */
+  /** The producer id and epoch. While this is undefined, batches carry no sequence numbers. */
   producer: ProducerIdentity | undefined
-  /** The base sequence of the next batch. A writer sets it back to use numbers again. */
+  /** The base sequence of the next batch. A writer rewinds it to reuse numbers. */
   next = 0
 
   constructor (producer?: ProducerIdentity) {
@@ -34,7 +34,7 @@ export class ProducerSequence {
     return batch.finish(codec, this.producer, this.next, isTransactional)
   }
 
-  /** Moves behind a batch of `count` records. */
+  /** Advances the sequence past a batch of `count` records. */
   advance (count: number, baseSequence = this.next): void {
     this.next = (baseSequence + count) % sequenceEnd
   }
@@ -54,8 +54,8 @@ const forgotten: ReadonlySet<string> = new Set([
   'INVALID_PRODUCER_EPOCH'
 ])
 
-/** Whether the partition does not know what this producer sent before. */
+/** Whether the error means that the partition's state for this producer is missing or does not match. */
 export const isForgotten = (error: unknown): boolean => error instanceof BrokerError && forgotten.has(error.code)
 
-/** Whether the broker rejected the batch for good. An earlier attempt may still have stored it. */
+/** Whether the broker rejected the batch permanently. An earlier attempt may still have stored it. */
 export const isRejected = (error: unknown): boolean => error instanceof BrokerError && !error.canRetry

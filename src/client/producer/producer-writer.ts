@@ -1,4 +1,4 @@
-/** What a producer sends without a transaction. Each partition has a writer of its own. */
+/** Writes a producer's non-transactional messages, with one `PartitionWriter` for each partition. */
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { DelayedSends } from '../delayed/delayed-sends.ts'
@@ -19,7 +19,7 @@ export class ProducerWriter {
   readonly #delayed: DelayedSends
   readonly #accumulators = new Accumulators<BatchBuilder, BatchResponse, PartitionWriter>()
 
-  /** @param closing  once it is aborted, messages do not linger */
+  /** @param closing  once this signal is aborted, messages no longer linger */
   constructor (
     router: TopicRouter,
     admission: Admission,
@@ -43,7 +43,7 @@ export class ProducerWriter {
     }
   }
 
-  /** Sends what has gathered, and resolves when all is answered that was written until now. */
+  /** Sends all accumulated messages, and resolves when all messages written so far have succeeded or failed. */
   async flush (): Promise<void> {
     await this.messages.gathered()
     await Promise.all([this.#delayed, ...this.#accumulators.all].map(async accumulator => await accumulator.flush()))

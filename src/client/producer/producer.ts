@@ -1,4 +1,4 @@
-/** Sends messages, each for itself or several in a transaction. This is what programs use; the modules that do the work are loaded by the first call. */
+/** The public API for sending messages and running transactions. The first call loads the implementation. */
 import { type Bytes, type CallOptions, type HeaderValue, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from './lazy-parts.ts'
@@ -19,38 +19,43 @@ import type { Transaction } from '../transactions/transaction.ts'
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 
-/** The parts that do the work. */
+/** The lazily loaded implementation of a {@link Producer}. */
 export interface ProducerParts {
   readonly writer: ProducerWriter
   readonly transactions: TransactionRunner
   readonly handlers: Handlers
 }
 
-/** Sends messages, each for itself or several in a transaction. Every failure is a `RingMQError`, but what the work of a transaction throws. */
+/**
+ * Sends messages, individually or in transactions. Every failure is a `RingMQError`, except for errors that a
+ * transaction's callback throws.
+ */
 export class Producer<Key = Bytes, Value = Bytes> {
   readonly #settings: ProducerSettings
   readonly #parts: LazyParts<ProducerParts>
   readonly #serializers: AnySerializers | undefined
 
-  /** Programs get theirs from `client.producer()`. @internal */
+  /** Get an instance from `client.producer()`. @internal */
   constructor (settings: ProducerSettings, parts: LazyParts<ProducerParts>, serializers?: AnySerializers) {
     this.#settings = settings
     this.#parts = parts
     this.#serializers = serializers
   }
 
-  /** Returns a producer that shares the batches, and so the order, of this one. @internal */
+  /** Returns a producer with these serializers that shares this producer's batches, and so its ordering. @internal */
   serializing<K, V> (serializers: AnySerializers | undefined): Producer<K, V> {
     if (serializers === undefined) return this as Producer<never, never> as Producer<K, V>
     return new Producer(this.#settings, this.#parts, checkSerializers(serializers))
   }
 
   /**
-   * Sends a message. Call it many times without waiting: what is sent together travels together, and stays in order within each partition.
+   * Sends a message. You can call it many times without awaiting each call: concurrent messages are batched, and stay
+   * in order within each partition.
    *
-   * @returns where the message is, once it is stored as `acks` says
-   * @throws RingMQError  OUTCOME_UNKNOWN: it may be stored or not. After any other error it is not stored; with `canRetry` the same call may
-   *                      succeed later. TOO_MANY_WAITING: more than 256 MiB wait for answers
+   * @returns the message's partition and offset, once it is acknowledged as `acks` requires
+   * @throws RingMQError  OUTCOME_UNKNOWN if the message may or may not be stored. After any other error it is not
+   *   stored, and `canRetry` says whether the same call may succeed later. TOO_MANY_WAITING means that more than 256
+   *   MiB are waiting for responses
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
@@ -62,20 +67,20 @@ export class Producer<Key = Bytes, Value = Bytes> {
     } catch (problem) {
       return Promise.reject(problem)
     }
-    // Each promise costs, and there may be hundreds of thousands a second.
+    // The fast path adds no promise, because there may be hundreds of thousands of calls a second.
     return this.#parts.loaded?.writer.messages.send(checked) ?? this.#sendOnceLoaded(checked)
   }
 
-  /** Apart from `send`, where its closure would cost each call an allocation. */
+  /** This is a separate method because a closure in `send` would cost every call an allocation. */
   #sendOnceLoaded (message: RawSend): Promise<SentMessage> {
     return this.#parts.use(({ writer }) => writer.messages.send(message))
   }
 
   /**
-   * Sends messages, as many in a request as possible. If one of them is wrong none is sent.
+   * Sends messages in as few requests as possible. If one of them is invalid, none is sent.
    *
-   * @returns where each message is, once all are stored
-   * @throws SendBatchError  some may not be stored: its `results` tell of each
+   * @returns the partition and offset of each message, once all are stored
+   * @throws SendBatchError  if some messages may not be stored; its `results` give the outcome of each
    *
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
@@ -95,20 +100,25 @@ export class Producer<Key = Bytes, Value = Bytes> {
     return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
-  /** Sends at once what still waits for others to travel with, and resolves when everything is answered that was sent until now. Failures are told by the calls that sent. */
+  /**
+   * Sends all lingering messages at once, and resolves when every message sent so far has succeeded or failed. Errors
+   * are reported by the individual send calls, not by this method.
+   */
   async flush (): Promise<void> {
     await this.#parts.use(({ writer }) => writer.flush())
   }
 
   /**
-   * Runs `work` and commits what it sent, or aborts that if it throws: then this rejects with the same error.
+   * Runs the callback `work` in a transaction, and commits the messages that it sent. If the callback throws, the
+   * transaction is aborted and this method rejects with the same error.
    *
-   * Calls that come meanwhile wait for their turn.
+   * A producer runs one transaction at a time, so concurrent calls are queued.
    *
-   * @param options  a signal that aborts the transaction; not any more once the work is done
-   * @returns what the work returns, once the transaction is committed
-   * @throws RingMQError  PRODUCER_FENCED: another producer has taken the id over. OUTCOME_UNKNOWN: the transaction may be committed or not.
-   *                      After any other error it is not committed; with `canRetry` the same call may succeed later
+   * @param options  a signal that aborts the transaction, unless the commit has already begun
+   * @returns the callback's result, once the transaction is committed
+   * @throws RingMQError  PRODUCER_FENCED if another producer has taken over the transactional id, or OUTCOME_UNKNOWN if
+   *   the transaction may or may not be committed. After any other error it is not committed, and `canRetry` says
+   *   whether the same call may succeed later
    *
    * @example
    * await producer.transaction(tx => {

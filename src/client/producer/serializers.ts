@@ -12,9 +12,9 @@ export interface Serializers<Key = Bytes, Value = Bytes> {
   readonly value?: ((value: Value) => Bytes | null) | undefined
 }
 
-/** Options of producers that take keys and values of the program's own types. */
+/** Options of producers that accept keys and values of your own types. */
 export interface SerializerOptions<Key = Bytes, Value = Bytes> {
-  /** Turn keys and values into text or bytes. Their parameters give the producer its types. */
+  /** Functions that convert keys and values to text or bytes. Their parameter types determine the producer's types. */
   readonly serializers?: Serializers<Key, Value> | undefined
 }
 
@@ -34,8 +34,9 @@ export function checkSerializers (serializers: AnySerializers): AnySerializers {
 }
 
 /**
- * Returns the message with its key and value serialized; the message itself without serializers.
- * The caller checks the result, as it checks any message. @throws RingMQError  INVALID_ARGUMENT: a serializer has thrown
+ * Returns the message with its key and value serialized, or the message itself if there are no serializers. The caller
+ * validates the result like any other message.
+ * @throws RingMQError  INVALID_ARGUMENT if a serializer throws
  */
 export function serialized<Message> (message: object, serializers: AnySerializers | undefined): Message {
   if (serializers === undefined) return message as Message

@@ -1,6 +1,6 @@
 /**
- * Writes messages to a topic in large batches, in order within each partition. It takes no more than fits into {@link batchesMax} batches of a
- * partition, so memory stays small however much is to be written.
+ * Writes messages to a topic in large batches, in order within each partition. It buffers at most {@link batchesMax}
+ * batches per partition, so memory stays small however much is written.
  */
 import { cryptoRandom } from '../../base/prng.ts'
 import type { BatchBuilder } from './batch-builder.ts'
@@ -16,33 +16,37 @@ import { type KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 export interface TopicWriterOptions {
   readonly topic: string
-  /** Undefined: by the key's hash, or for messages without a key one batch here, the next there. */
+  /**
+   * The target partition. If undefined, the key's hash selects it, and messages without a key rotate batch by batch.
+   */
   readonly partition: number | undefined
-  /** -1 waits for all in-sync replicas, 1 for the leader, 0 for nobody. With -1 a batch sent again is stored once. */
+  /**
+   * -1 waits for all in-sync replicas, 1 waits for the leader, and 0 does not wait. With -1, retries are idempotent.
+   */
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
 }
 
-/** What became part of one batch. */
+/** Statistics about the messages in one batch. */
 interface BatchTally {
   count: number
-  /** Of the last message: which one it is, and its size. */
+  /** The ordinal and size of the batch's last message. */
   lastOrdinal: number
   lastBytes: number
-  /** It leaves as soon as it can. */
+  /** Whether the batch has been released for sending. */
   isPushed: boolean
 }
 
 interface PartitionSlot {
   readonly partition: number
   readonly writer: PartitionWriter
-  /** Of the last batch that was begun. */
+  /** The tally of the partition's newest batch. */
   tally: BatchTally | undefined
 }
 
 /** Larger batches are not faster. */
 const batchBytes = 1_000_000
-/** Of a partition: one fills while the other is on its way, so batches grow by themselves as the broker gets busy. */
+/** The batches per partition. One fills while the other is in flight, so batches grow as the broker gets busier. */
 const batchesMax = 2
 
 export class TopicWriter {
@@ -50,12 +54,15 @@ export class TopicWriter {
   readonly #options: TopicWriterOptions
   readonly #slots = new Map<number, PartitionSlot>()
   readonly #topic: KnownTopic
-  /** It starts at random, or commands that send one message each would all use the same partition. */
+  /**
+   * Selects the partition for messages without a key. It starts at random, or commands that send one message each would
+   * all use the same partition.
+   */
   #sticky = cryptoRandom.uint32()
   #failure: unknown
   #offered = 0
   #unknownOutcomes = 0
-  /** Portions that were pushed and have no answer. */
+  /** The number of batches that were pushed and have not completed. */
   #open = 0
   #wake: () => void = () => {}
   #acknowledged = 0
@@ -68,7 +75,11 @@ export class TopicWriter {
     this.#topic = topic
   }
 
-  /** Finds the topic, or lets the broker create it if it is set to. @throws BrokerError when it is not there or lacks the partition */
+  /**
+   * Looks up the topic, which the broker creates if it is configured to.
+   * @throws BrokerError  if the topic does not exist
+   * @throws RangeError  if the topic lacks the requested partition
+   */
   static async open (cluster: Cluster, options: TopicWriterOptions): Promise<TopicWriter> {
     const topic = await cluster.topic(options.topic, true)
     if (options.partition !== undefined && options.partition >= topic.partitions.length) {
@@ -82,22 +93,22 @@ export class TopicWriter {
     return new TopicWriter(router, options, known)
   }
 
-  /** Largest batch that the topic takes. */
+  /** The size of the largest batch that the topic accepts. */
   get bytesMax (): number {
     return this.#topic.bytesMax
   }
 
-  /** Messages that the broker has answered for (with acks 0: sent). */
+  /** The number of messages that the broker has acknowledged, or with acks=0 the number sent. */
   get acknowledged (): number {
     return this.#acknowledged
   }
 
-  /** Acknowledged messages that the topic's deduplication has left out. */
+  /** The number of acknowledged messages that the topic's deduplication dropped. */
   get duplicates (): number {
     return this.#duplicates
   }
 
-  /** Messages that the broker received but did not answer for: they may be stored. */
+  /** The number of messages that were sent but never acknowledged, and so may or may not be stored. */
   get unknownOutcomes (): number {
     return this.#unknownOutcomes
   }
@@ -106,7 +117,7 @@ export class TopicWriter {
     return this.#options.acks
   }
 
-  /** Partitions that messages were written to. */
+  /** The number of partitions that messages were written to. */
   get partitionsUsed (): number {
     return this.#slots.size
   }
@@ -117,10 +128,11 @@ export class TopicWriter {
   }
 
   /**
-   * Takes a message, or returns false when there is no room: then await {@link waitForCapacity} and offer it again.
+   * Accepts a message, or returns false if the buffers are full. In that case await {@link waitForCapacity} and offer
+   * the message again.
    *
-   * @throws MessageTooLargeError  this message cannot be stored; others still can
-   * @throws what made an earlier batch fail
+   * @throws MessageTooLargeError  if this message cannot be stored; others still can
+   * @throws the error of an earlier batch that failed
    */
   offer (key: Uint8Array | null, value: Uint8Array, nowMs: number): boolean {
     if (this.#failure !== undefined) throw this.#failure
@@ -147,14 +159,14 @@ export class TopicWriter {
     return true
   }
 
-  /** Resolves when some batch has been answered. */
+  /** Resolves when any pushed batch has completed. */
   waitForCapacity (): Promise<void> {
     return this.#open === 0 ? Promise.resolve() : new Promise(resolve => {
       this.#wake = resolve
     })
   }
 
-  /** Sends what there is of each partition, as soon as the batch before is answered. */
+  /** Sends each partition's open batch as soon as the previous batch has completed. */
   push (): void {
     for (const slot of this.#slots.values()) {
       if (slot.writer.open === undefined) continue
@@ -163,7 +175,7 @@ export class TopicWriter {
     }
   }
 
-  /** Sends everything and waits for all answers. @throws what made a batch fail */
+  /** Sends everything and waits for all responses. @throws the error of the first batch that failed */
   async flush (): Promise<void> {
     while (this.#failure === undefined) {
       this.push()
@@ -173,7 +185,7 @@ export class TopicWriter {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Waits for all outstanding answers, also after a failure. After that {@link acknowledged} does not change any more. */
+  /** Waits for all outstanding responses, even after a failure. After that {@link acknowledged} is final. */
   async settle (): Promise<void> {
     while (this.#open > 0) await this.waitForCapacity()
   }

@@ -1,4 +1,4 @@
-/** Takes messages out of the batches that brokers answer fetches with. */
+/** Decodes messages from the record batches of fetch responses. */
 import { CompressionError, decompress } from '../../record/compression.ts'
 import {
   baseOffsetOf,
@@ -30,10 +30,10 @@ export interface ReceivedMessage {
   readonly headers: readonly RecordHeader[]
 }
 
-/** What one batch may unpack to: far above what producers send, and no danger to a command line. */
+/** The maximum decompressed size of a batch. It is far above what producers send, but safe for a command-line tool. */
 const unpackedBytesMax = 2 ** 30
 
-/** Yields where each whole batch begins; one cut short at the end is left for the next fetch. */
+/** Yields the position of each complete batch. A truncated batch at the end is left for the next fetch. */
 function* batchesIn (bytes: Uint8Array): Generator<number> {
   for (let at = 0; bytes.length - at >= batchHeaderBytes;) {
     const size = batchBytesOf(bytes, at)
@@ -43,25 +43,25 @@ function* batchesIn (bytes: Uint8Array): Generator<number> {
   }
 }
 
-/** The first offset after the whole batches; `offset` if there is none. */
+/** Returns the offset after the last complete batch, or `offset` if there is none. */
 export function endOf (bytes: Uint8Array, offset: number): number {
   for (const at of batchesIn(bytes)) offset = Math.max(offset, nextOffsetOf(bytes, at))
   return offset
 }
 
-/** A batch whose records cannot be read: the broker stored what its producer sent. */
+/** A batch whose records cannot be decoded. The broker stored it as the producer sent it. */
 export interface DamagedBatch {
-  /** The offsets that it takes up, both inclusive. */
+  /** The batch's first and last offset, both inclusive. */
   readonly first: number
   readonly last: number
   readonly reason: string
 }
 
 /**
- * Yields the messages of fetched batches from the wanted offset on; control batches hold none.
+ * Yields the messages of fetched batches from the requested offset on. Control batches are skipped.
  *
- * @param onDamage  told of each batch that is damaged inside, which is passed over; without it such a batch ends the reading
- * @throws RecordError or CompressionError for a damaged batch, without `onDamage`
+ * @param onDamage  called for each batch with damaged records, which is then skipped
+ * @throws RecordError or CompressionError for a damaged batch if there is no `onDamage`
  */
 export function* messagesIn (
   { bytes, offset: start, end }: FetchedBatches,

@@ -1,16 +1,19 @@
-/** Where in partitions something begins. */
+/** Resolves a starting position to an offset in each partition. */
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 
-/** `time`: the first message from then on, in milliseconds since 1970; where there is none yet, the next one. */
+/**
+ * A starting position. `time` selects the first message at or after that time, in milliseconds since 1970, or the end
+ * of the partition if there is no such message yet.
+ */
 export type Place = 'earliest' | 'latest' | { readonly time: number }
 
-/** As ListOffsets has them. */
+/** The special timestamps of ListOffsets. */
 const [firstOffset, endOffset] = [-2, -1]
 
-/** By partition. If a leader has just changed or brokers are away, asks again within the timeout. */
+/** Returns the offset for each partition. After a leader change or during an outage it retries until the timeout. */
 export async function findOffsets (
   cluster: Cluster,
   topic: string,
@@ -22,7 +25,7 @@ export async function findOffsets (
     const info = (await cluster.topics([topic]))[0]!
     const offsets = await cluster.offsetsAt(info, partitions, place === 'earliest' ? firstOffset : endOffset, isolation)
     if (typeof place === 'string') return offsets
-    // The ends were asked for first: so no message that comes meanwhile is passed over.
+    // The end offsets were fetched first, so a message that arrives between the two requests is not skipped.
     for (const [partition, offset] of await cluster.offsetsAt(info, partitions, place.time, isolation)) {
       if (offset >= 0) offsets.set(partition, offset)
     }

@@ -1,17 +1,17 @@
-/** Where an iterator gets its values. */
+/** The source of an iterator's values. */
 export interface Steps<T> {
-  /** The next value, if it is at hand. */
+  /** Returns the next value if one is buffered. */
   ready(): T | undefined
-  /** Waits for the next value; undefined: nothing comes any more. */
+  /** Waits for the next value, or returns undefined at the end. */
   next(): Promise<T | undefined>
   leave(): Promise<void>
 }
 
 /**
- * An iterator over what comes one by one, which can be left at any time, also while it waits. (An async generator that waits hears of it only with
- * the next value.)
+ * Creates an async iterator whose `return` takes effect at once, even while `next` is waiting. An async generator would
+ * notice it only at its next value.
  *
- * @param convert  what it throws leaves the iterator, as a throw in the body of a loop does
+ * @param convert  maps each value; if it throws, the iterator is closed as by a throw in the loop body
  */
 export function iterate<T, R> (
   { ready, next, leave }: Steps<T>,

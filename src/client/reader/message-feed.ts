@@ -1,4 +1,4 @@
-/** The messages of partitions as they arrive, in order within each: one by one, or in portions that a consumer works on at once. */
+/** Delivers fetched messages one by one or in batches, in order within each partition. */
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ReceivedMessage } from './fetched-messages.ts'
@@ -8,16 +8,16 @@ import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.t
 
 export interface MessageBatch {
   readonly messages: readonly ConsumedMessage[]
-  /** Where the partitions that the messages are from go on. */
+  /** The next offset of each partition that the batch was taken from. */
   readonly next: readonly NextOffset[]
 }
 
 export class MessageFeed extends PartitionFetcher {
-  /** What messages were taken from since the last portion. */
+  /** The partitions that messages were taken from since the last batch. */
   readonly #touched = new Set<Source>()
   readonly #finished: FinishedOffsets
 
-  /** @param finished  are skipped */
+  /** @param finished  the messages to skip because they were already processed */
   constructor (
     cluster: Cluster,
     starts: readonly PartitionStart[],
@@ -28,7 +28,7 @@ export class MessageFeed extends PartitionFetcher {
     super(cluster, starts, {
       ...options,
       onLoss: onLoss && (error => {
-        // A partition that has lost its end, as in a power loss, gives the finished offsets to new messages.
+        // A partition that has lost its tail, for example in a power failure, reuses finished offsets for new messages.
         finished.clear()
         onLoss(error)
       })
@@ -36,7 +36,7 @@ export class MessageFeed extends PartitionFetcher {
     this.#finished = finished
   }
 
-  /** The next message that is at hand. @throws what the reading failed with */
+  /** Returns the next buffered message, if any. @throws the error that ended fetching */
   next (): ConsumedMessage | undefined {
     for (let chunk = this.first(); chunk !== undefined; chunk = this.first()) {
       const { source } = chunk
@@ -48,14 +48,17 @@ export class MessageFeed extends PartitionFetcher {
         if (this.#finished.isEmpty || !this.#finished.has(message)) return message
         continue
       }
-      // Behind the last message there may be markers of transactions.
+      // Transaction markers may follow the last message.
       source.position = chunk.end
       this.drop(chunk)
     }
     return undefined
   }
 
-  /** Waits for messages and returns those that are there; undefined at the signal. @throws what the reading failed with */
+  /**
+   * Waits for messages and returns those that are buffered, or undefined if the signal is aborted.
+   * @throws the error that ended fetching
+   */
   async take (messagesMax: number, until: AbortSignal): Promise<MessageBatch | undefined> {
     const messages: ConsumedMessage[] = []
     while (!until.aborted) {
@@ -64,7 +67,7 @@ export class MessageFeed extends PartitionFetcher {
           if (messages.push(message) === messagesMax) break
         }
       } catch (error) {
-        if (messages.length === 0) throw error // else the next call does
+        if (messages.length === 0) throw error // otherwise the next call throws it
       }
       if (messages.length > 0) break
       await this.arrival(until)
@@ -96,7 +99,7 @@ export function messageOf (
   }
 }
 
-/** The same bytes, as a class whose text people get by `toString`. */
+/** Wraps bytes in a Buffer without copying, so that `toString` returns their text. */
 function asBuffer (bytes: Uint8Array | null): Buffer | null {
   return bytes === null || Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

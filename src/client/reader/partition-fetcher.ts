@@ -1,13 +1,13 @@
 /**
- * Reads partitions of any topics straight from their leaders, without a group: batches, which others take messages out of.
+ * Fetches record batches from the leaders of any set of partitions, without a group. Callers decode the messages.
  *
  * ```
- *  find the leaders -> one request at a time to each -> chunks at hand -> first() … drop()
+ *  find the leaders -> one request at a time to each -> buffered chunks -> first() … drop()
  *        ^                          |
  *        +-- a leader has moved ----+
  * ```
  *
- * A partition that is paused is left out of requests, and holds up no other.
+ * A paused partition is left out of requests, and does not block the others.
  */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
@@ -25,24 +25,24 @@ import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
-  /** By default its first message is looked up. */
+  /** The first offset to read; the log start offset by default. */
   readonly from?: number | undefined
-  /** Exclusive; by default it goes on as messages arrive. */
+  /** The exclusive end offset. By default the fetcher keeps following the partition. */
   readonly end?: number | undefined
 }
 
-/** A partition that is read. */
+/** The fetch state of one partition. */
 export interface Source extends AssignedPartition {
   readonly end: number
-  /** Of the next message for whoever takes them; undefined until it is looked up. */
+  /** The offset of the next message to deliver, or undefined until the start offset is looked up. */
   position: number | undefined
-  /** Where the next request begins; undefined until it is looked up. */
+  /** The offset of the next fetch, or undefined until the start offset is looked up. */
   next: number | undefined
   isPaused: boolean
-  /** Of chunks at hand. */
+  /** The total size of the partition's buffered chunks. */
   bytes: number
   leader: Leader | undefined
-  /** Since when every request for it fails. */
+  /** When the partition's current run of failures began. */
   failingSinceMs: number | undefined
   /** Consecutive failures, for the back-off. */
   failures: number
@@ -50,7 +50,10 @@ export interface Source extends AssignedPartition {
 
 interface Leader {
   readonly node: number
-  /** Those that got something last stand at the end: an answer has room for one large batch only, the first. */
+  /**
+   * The leader's partitions. One that returns data moves to the end, because only the first partition with data in a
+   * response may exceed the size limit.
+   */
   readonly sources: Set<Source>
   isRequested: boolean
 }
@@ -58,7 +61,7 @@ interface Leader {
 export interface Chunk {
   readonly source: Source
   readonly offset: number
-  /** Exclusive. */
+  /** The exclusive end offset. */
   readonly end: number
   readonly bytes: Uint8Array
   readonly messages: Iterator<ReceivedMessage>
@@ -67,52 +70,56 @@ export interface Chunk {
 export interface FetcherOptions {
   readonly isolation: Isolation
   /**
-   * Told when an offset is gone, as by retention: its partition goes on with its first message; and when a topic is gone: the others go on.
-   * Without it either ends the reading.
+   * Called when an offset is out of range, for example after retention, and the partition restarts at its first
+   * message. It is also called when a topic was deleted, and the other topics continue. Without this callback, either
+   * event is fatal.
    */
   readonly onLoss?: ((error: RingMQError) => void) | undefined
   /**
-   * Told once in each `timeoutMs` while a partition cannot be read because brokers are away; the reading goes on. Without
-   * it the reading ends then.
+   * Called once per `timeoutMs` while a partition cannot be read because brokers are unavailable, and fetching
+   * continues. Without this callback, an outage that outlasts the timeout is fatal.
    */
   readonly onOutage?: ((error: unknown) => void) | undefined
-  /** The topics that the offsets belong to. Another one of the same name is not read, and ends the reading. */
+  /** The ids of the topics that the offsets belong to. A recreated topic is not read, and causes a fatal error. */
   readonly topicIds?: TopicIds | undefined
 }
 
-/** As ListOffsets has it. */
+/** The ListOffsets timestamp that selects the log start offset. */
 const firstOffset = -2
 const maxWaitMs = 500
-/** A fetch waits much shorter at the broker: one that is silent for so long hangs, and others may lead its partitions by now. */
+/**
+ * The response timeout for fetches, far above their wait at the broker. A broker that is silent for this long is
+ * frozen, and its partitions may have new leaders.
+ */
 export const fetchTimeoutMs = 10_000
-/** While partitions are paused: one that goes on then has to wait for the answer to the others. */
+/** A shorter wait while some partitions are paused, because a resumed partition must wait for the fetch in flight. */
 const pausedWaitMs = 50
 const responseBytesMax = 8 * 2 ** 20
-/** A leader is asked for more while less than this of it is at hand. */
+/** The fetcher requests more from a leader while fewer than this many bytes from it are buffered. */
 const aheadBytesMax = 4 * 2 ** 20
-/** What all partitions share: one that is paused keeps a few times its part. */
+/** The budget that is divided into per-partition fetch limits. A paused partition may hold a few times its share. */
 const sharedBytes = 64 * 2 ** 20
 const [partBytesMin, partBytesMax] = [64 * 2 ** 10, 4 * 2 ** 20]
-/** Before a topic that was deleted is looked for again. */
+/** The delay before a deleted topic is looked up again. */
 const absencePauseMs = 1000
 
 export class PartitionFetcher {
   readonly #cluster: Cluster
   readonly #options: FetcherOptions
-  /** By `TOPIC/PARTITION`. */
+  /** The partitions, keyed by `TOPIC/PARTITION`. */
   readonly #sources = new Map<string, Source>()
   readonly #leaders = new Map<number, Leader>()
   readonly #topics = new Map<string, TopicInfo>()
-  /** Those whose leader is to be found. */
+  /** The partitions whose leader must be looked up. */
   readonly #lost = new Set<Source>()
   readonly #absent = new Set<string>()
   #isFinding = false
   #reportedAtMs = -Infinity
-  /** At hand, in the order in which they came. */
+  /** The buffered chunks, in order of arrival. */
   #chunks: Chunk[] = []
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
-  /** Of those who wait for an arrival. */
+  /** The resolvers of the waiting {@link arrival} calls. */
   #waiting: Array<() => void> = []
 
   constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions) {
@@ -126,7 +133,7 @@ export class PartitionFetcher {
     return [...this.#sources.values()]
   }
 
-  /** Reads one more partition. */
+  /** Starts fetching another partition. */
   add (start: PartitionStart): void {
     this.#add(start)
     this.#findLeaders()
@@ -153,7 +160,7 @@ export class PartitionFetcher {
   pause (partition: AssignedPartition): void {
     const source = this.#sources.get(nameOf(partition))!
     source.isPaused = true
-    // What is at hand of it does not count any more: there may be room for others.
+    // A paused partition's chunks no longer count against the read-ahead limit, so others may now be fetched.
     if (source.leader !== undefined) this.#readFrom(source.leader)
   }
 
@@ -164,7 +171,10 @@ export class PartitionFetcher {
     if (source.leader !== undefined) this.#readFrom(source.leader)
   }
 
-  /** The chunk to go on with; undefined: none is at hand. It stays until it is dropped. @throws what the reading failed with */
+  /**
+   * Returns the oldest chunk of an unpaused partition, if any. The chunk stays buffered until it is dropped.
+   * @throws the error that ended fetching
+   */
   first (): Chunk | undefined {
     if (this.#failure !== undefined) throw this.#failure.error
     const [chunk] = this.#chunks
@@ -178,7 +188,7 @@ export class PartitionFetcher {
     if (source.leader !== undefined) this.#readFrom(source.leader)
   }
 
-  /** Resolves when there may be a chunk or a failure, and at the signal. */
+  /** Resolves when a chunk or an error may be available, or when the signal is aborted. */
   async arrival (until: AbortSignal): Promise<void> {
     if (this.#failure !== undefined || until.aborted) return
     let wake = (): void => {}
@@ -236,14 +246,14 @@ export class PartitionFetcher {
     }
   }
 
-  /** Before the leaders are looked for again. The partition that has failed least often decides. */
+  /** Returns the delay before the next leader lookup, based on the partition with the fewest failures. */
   #backOffMs (): number {
     return retryDelayMs(
       this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity)
     )
   }
 
-  /** Reports a failure that has lasted for the timeout. @throws the error, if it ends the reading */
+  /** Reports a failure that has lasted for the whole timeout. @throws the error if it is fatal */
   #outlast (error: unknown): undefined {
     const { onOutage } = this.#options
     if (onOutage === undefined || !isOutage(error)) throw error
@@ -279,11 +289,11 @@ export class PartitionFetcher {
     this.#topics.set(topic.name, topic)
   }
 
-  /** Gives a partition to its leader. */
+  /** Attaches a partition to its current leader. */
   #settle (source: Source): void {
     const node = this.#topics.get(source.topic)?.partitions[source.partition]?.leader
     if (node === undefined) {
-      // A group divides anew what a topic has that was made again.
+      // The topic was recreated with fewer partitions. In a consumer group, a rebalance will fix the assignment.
       if (this.#options.onLoss !== undefined) return
       throw new BrokerError(
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -307,7 +317,7 @@ export class PartitionFetcher {
     source.leader = leader
   }
 
-  /** @throws the error, if it has lasted too long */
+  /** Detaches a partition from its leader after a failure. @throws the error if it has lasted too long */
   #lose (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
     source.failingSinceMs ??= nowMs
@@ -383,7 +393,7 @@ export class PartitionFetcher {
     source.failures = 0
     const end = endOf(records, offset)
     if (end === offset) return
-    // A copy, so that a partition that is paused does not keep the answer to all.
+    // Copy a small slice, so that a paused partition does not keep the whole response in memory.
     const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
     source.next = end
     source.bytes += bytes.length
@@ -402,7 +412,7 @@ export class PartitionFetcher {
     this.#wake()
   }
 
-  /** Whoever skips it would miss messages in silence: so nothing is read any more. */
+  /** Stops fetching at a damaged batch, because skipping it would silently lose messages. */
   #reportDamage ({ topic, partition }: Source, { first, last, reason }: DamagedBatch): never {
     const error = new BrokerError(
       ErrorCode.CORRUPT_MESSAGE,

@@ -1,4 +1,4 @@
-/** Reads a topic without a group: this is what programs use; the modules that do the work are loaded by the first call. */
+/** The public API for reading a topic without a group. The first call loads the implementation. */
 import { type Moment, optionsProblem, requireMoment, requireObject, topicProblem } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
@@ -14,36 +14,41 @@ import type { Runs } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
 import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 
-/** Where to begin: at the first message, with new ones, at an offset, or with the first message from a time on. */
+/**
+ * Where to start: at the first message, with new messages, at an offset, or at the first message at or after a time.
+ */
 export type ReadFrom = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: Moment }
 
 /** Options of `client.reader()`. */
 export interface ReaderOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   readonly topic: string
-  /** The partitions to read; all by default, also those that the topic gets later. */
+  /** The partitions to read. By default the reader reads all of them, including partitions that are added later. */
   readonly partitions?: readonly number[] | undefined
-  /** Where to begin; `earliest` by default. */
+  /** Where to start; `earliest` by default. */
   readonly from?: ReadFrom | undefined
-  /** Which messages of transactions it gets. `read-committed`, the default: those of committed ones only. */
+  /** Which transactional messages the reader sees. With `read-committed`, the default, it sees only committed ones. */
   readonly isolation?: Isolation | undefined
-  /** Called with each failure after which a loop goes on, as in an outage; by default the process gets a warning. */
+  /**
+   * Called with each error that a loop recovers from, for example during an outage. By default the error is emitted as
+   * a process warning.
+   */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
 /** Options of `reader.fetch`. */
 export interface FetchOptions {
   readonly partition: number
-  /** The offset of the first message wanted. */
+  /** The offset of the first message to return. */
   readonly offset: number
-  /** How much to read; 1 MiB by default. The first batch is returned whatever its size. */
+  /** The maximum number of bytes to read; 1 MiB by default. The first batch is returned even if it is larger. */
   readonly maxBytes?: number | undefined
 }
 
-/** What `reader.fetch` returns. */
+/** The result of `reader.fetch`. */
 export interface FetchResult<Key = Buffer, Value = Buffer> {
-  /** None at the end of the partition. */
+  /** The messages. The list is empty at the end of the partition. */
   readonly messages: ReadonlyArray<ConsumedMessage<Key, Value>>
-  /** The offset with which the next fetch begins. */
+  /** The offset to pass to the next fetch. */
   readonly nextOffset: number
 }
 
@@ -59,10 +64,10 @@ const fetchOptionNames = ['partition', 'offset', 'maxBytes'] as const satisfies 
 const defaultFetchBytes = 2 ** 20
 
 /**
- * Reads a topic without a group. The program says where to begin, as nobody remembers what was read.
+ * Reads a topic without a consumer group. No offsets are committed, so you choose where to start.
  *
- * Loops wait out an outage of any length. Every other failure is a `RingMQError`. After one, other than
- * `DESERIALIZER_FAILED`, the next call goes on at the same place.
+ * Loops wait out an outage of any length. Every other failure is a `RingMQError`. After any error except
+ * `DESERIALIZER_FAILED`, the next call continues at the same position.
  */
 export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
   readonly #options: TopicReadingOptions
@@ -73,7 +78,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   #client: Promise<OpenClient> | undefined
   #reading: Promise<TopicReading> | undefined
 
-  /** Programs get theirs from `client.reader()`. @internal */
+  /** Get an instance from `client.reader()`. @internal */
   constructor (options: ReaderOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     requireObject('options', options, "{ topic: 'orders' }")
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
@@ -119,20 +124,23 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   }
 
   /**
-   * Gives messages as they come, in order within each partition, until the loop is left or the client or this reader is closed. Another loop goes on
-   * behind the last message.
+   * Yields messages as they arrive, in order within each partition, until the loop exits or the client or this reader
+   * is closed. A later loop continues after the last message.
    *
-   * @example for await (const { offset, value } of client.reader({ topic: 'orders', from: 'latest' })) console.log(offset, String(value))
+   * @example
+   * for await (const { offset, value } of client.reader({ topic: 'orders', from: 'latest' })) {
+   *   console.log(offset, String(value))
+   * }
    */
   [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
     const left = new AbortController()
     let stop: AbortSignal | undefined
-    /** As the signal, which costs more than a message to ask. */
+    /** Caches `stop.aborted`, because reading the signal costs more than delivering a message. */
     let isStopped = false
     let reading: TopicReading | undefined
     let endRun: (() => void) | undefined
     const next = async (): Promise<ConsumedMessage | undefined> => {
-      // A loop within a handler is a part of that handler's work, and must not end early.
+      // A loop inside a handler is part of that handler, so it must not end while the client drains.
       const { draining, isWithinHandler } = this.#clientRuns
       if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun()
       if (stop === undefined) {
@@ -163,7 +171,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     }, message => this.#deserializer.one(message))
   }
 
-  /** Lets the client's `close` wait for the body of a loop. @returns a function that ends this */
+  /** Makes the client's `close` wait for the body of a loop. @returns a function that ends this wait */
   #beginRun (): () => void {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { pulled: { graceMs: 0, end } })
@@ -171,7 +179,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   }
 
   /**
-   * Reads once from an offset on, wherever the reader stands. The reader itself does not move.
+   * Fetches once from the given offset, without changing the reader's position.
    *
    * @example const { messages, nextOffset } = await reader.fetch({ partition: 0, offset: 100 })
    */
@@ -187,7 +195,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   }
 
   /**
-   * Goes on elsewhere: in one partition, or in all that it reads.
+   * Moves the reader to another position, in one partition or in all partitions that it reads.
    *
    * @example await reader.seek({ time: new Date('2026-12-01') })
    */
@@ -196,22 +204,25 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     await this.#call(async reading => await reading.seek(start, partition))
   }
 
-  /** Gives no messages of a partition, or of any, until {@link resume} is called. */
+  /** Stops delivering messages from one partition, or from all, until {@link resume} is called. */
   async pause (partition?: number): Promise<void> {
     ;(await this.#get()).pause(partition)
   }
 
-  /** Gives messages of a partition again, or of all. */
+  /** Resumes delivery from one partition, or from all. */
   async resume (partition?: number): Promise<void> {
     ;(await this.#get()).resume(partition)
   }
 
-  /** Returns the offset of the next message that it gives of a partition; at the end, of the one that will be sent next. */
+  /**
+   * Returns the offset of the next message that the reader will deliver from a partition. At the end of the partition,
+   * this is the offset that the next message will get.
+   */
   async position (partition: number): Promise<number> {
     return (await this.#get()).position(partition)
   }
 
-  /** Ends the loops over it. */
+  /** Ends all loops over this reader. */
   async close (): Promise<void> {
     this.#closed.abort()
   }

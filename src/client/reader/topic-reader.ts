@@ -1,4 +1,4 @@
-/** Reads partitions of one topic as long as somebody asks for more, without a group. */
+/** Reads record batches from the partitions of one topic on demand, without a group. */
 import { systemClock } from '../../base/clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FetchedBatches } from './fetched-messages.ts'
@@ -9,22 +9,25 @@ export { type DamagedBatch, endOf, type FetchedBatches, messagesIn, type Receive
 
 export interface ReadPosition {
   readonly partition: number
-  /** First offset wanted. */
+  /** The first offset to read. */
   readonly offset: number
-  /** Exclusive; Infinity to go on as messages arrive. */
+  /** The exclusive end offset, or Infinity to keep following the partition. */
   readonly end: number
 }
 
 export interface ReadOptions {
-  /** How often to look for partitions that the topic got since, to read them too: for a caller that reads all. Never by default. */
+  /**
+   * How often to check for added partitions and read them too, for callers that read the whole topic. By default there
+   * is no check.
+   */
   readonly growthMs?: number | undefined
   readonly isolation?: Isolation | undefined
 }
 
 /**
- * Yields what the partitions hold, in order within each, until all ends are reached or `signal` says stop.
+ * Yields the batches of the partitions, in order within each, until all ends are reached or `signal` is aborted.
  *
- * @throws BrokerError  OFFSET_OUT_OF_RANGE and whatever else a broker refuses for good
+ * @throws BrokerError  OFFSET_OUT_OF_RANGE, or any other error that is not retriable
  */
 export async function* readBatches (
   cluster: Cluster,
@@ -67,7 +70,10 @@ export async function* readBatches (
   }
 }
 
-/** Returns the partitions from `count` on; none while one has no leader, or no broker answers: the next look finds them. */
+/**
+ * Returns the partitions from `count` on. The list is empty if one of them has no leader yet or the lookup fails, and a
+ * later check then finds them.
+ */
 export async function addedPartitions (cluster: Cluster, topic: string, count: number): Promise<number[]> {
   const [found] = await cluster.topics([topic]).catch(() => [])
   const added = found?.partitions.slice(count) ?? []

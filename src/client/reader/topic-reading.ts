@@ -1,4 +1,4 @@
-/** Reads a topic from where a program says, and after a failure from where it was. */
+/** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { check } from '../errors/broker-error.ts'
@@ -17,17 +17,17 @@ import { fetchBatches } from '../cluster/wire.ts'
 
 export interface TopicReadingOptions {
   readonly topic: string
-  /** undefined: all, also those that the topic gets later. */
+  /** The partitions to read. Undefined means all, including those that are added later. */
   readonly partitions: readonly number[] | undefined
   readonly from: number | Place
   readonly isolation: Isolation
-  /** Told of each failure after which the reading goes on. It never throws. */
+  /** Called with each error that the reader recovers from. It never throws. */
   readonly onError: (error: unknown) => void
-  /** Closes the reading. */
+  /** Aborted when the reader is closed. */
   readonly signal: AbortSignal
 }
 
-/** How often to look for partitions that the topic got. */
+/** How often to check for added partitions. */
 const growthMs = 10_000
 
 export class TopicReading {
@@ -36,10 +36,10 @@ export class TopicReading {
   readonly #options: TopicReadingOptions
   readonly #stop: AbortSignal
   readonly #turns = new EventLoopTurns()
-  /** Where each partition goes on with the next feed. */
+  /** The offset at which the next feed starts in each partition. */
   readonly #offsets = new Map<number, number>()
   readonly #paused = new Set<number>()
-  /** With the connections of its own; undefined until somebody asks for messages. */
+  /** The current feed and its dedicated connections, or undefined until the program requests messages. */
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
 
   private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions) {
@@ -49,7 +49,7 @@ export class TopicReading {
     this.#stop = AbortSignal.any([options.signal, admission.closing])
   }
 
-  /** @throws RingMQError  there is no such topic or partition */
+  /** @throws RingMQError  if the topic or a partition does not exist */
   static async begin (router: TopicRouter, admission: Admission, options: TopicReadingOptions): Promise<TopicReading> {
     const reading = new TopicReading(router, admission, options)
     const known = (await router.find(options.topic, false)).partitions.map(({ index }) => index)
@@ -97,7 +97,7 @@ export class TopicReading {
     return this.#open.feed
   }
 
-  /** Notes where the partitions are, and ends the feed. Whoever waits for it goes on with the next one. */
+  /** Saves the partitions' positions and closes the feed. Callers that wait on this feed continue with the next one. */
   #rest (): void {
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open
@@ -109,19 +109,19 @@ export class TopicReading {
     cluster.close()
   }
 
-  /** The next message, if it is at hand and the event loop need not turn first. */
+  /** Returns the next message if one is buffered and the reader need not yield to the event loop first. */
   ready (): ConsumedMessage | undefined {
     try {
       return this.#turns.isDue() ? undefined : this.#open?.feed.next()
     } catch {
-      return undefined // a feed that has failed fails again, in `next`
+      return undefined // a failed feed throws again in `next`
     }
   }
 
   /**
-   * Waits for the next message, through outages of any length; undefined at the signal.
-   * @param until  must also be aborted when the reading is closed
-   * @throws RingMQError  what else the feed failed with: the next call begins another one
+   * Waits for the next message, through outages of any length. It returns undefined if the signal is aborted.
+   * @param until  must also be aborted when the reader is closed
+   * @throws RingMQError  any other error of the feed; the next call starts a new feed
    */
   async next (until: AbortSignal): Promise<ConsumedMessage | undefined> {
     if (this.#turns.isDue()) await this.#turns.next()
@@ -196,7 +196,7 @@ export class TopicReading {
     return source?.position ?? this.#offsets.get(partition)!
   }
 
-  /** That one, or all. */
+  /** Returns the given partition as a list, or all partitions if it is undefined. */
   #named (partition: number | undefined): number[] {
     if (partition === undefined) return [...this.#offsets.keys()]
     if (!this.#offsets.has(partition)) {

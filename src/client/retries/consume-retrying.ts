@@ -1,4 +1,4 @@
-/** Puts the parts of a retrying consumer together. */
+/** Wires up the components of a retrying consumer. */
 import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
 import type { RunSignals } from '../runs.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -16,7 +16,7 @@ import { type RetriedWork, RetryingWork } from './retrying-work.ts'
 import { StartMarks } from './start-marks.ts'
 
 export interface RetryingOptions {
-  /** With the topics that the program names. */
+  /** The loop options. Their topics are those that the program named, without the retry topics. */
   readonly loop: ConsumerLoopOptions
   readonly transactions: TransactionSessionOptions
   readonly policy: CheckedPolicy
@@ -69,7 +69,8 @@ async function writerOf (
 ): Promise<TransactionRunner | ProducerWriter> {
   const transactions = runTransactions(options, failureSettings)
   try {
-    // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
+    // An empty transaction aborts any that a previous process with this id left open, which would block fetching the
+    // group's offsets.
     await transactions.run(() => {}, undefined)
     return transactions
   } catch (error) {

@@ -1,12 +1,13 @@
 /**
- * Reads the topic with the dead letters of a group, and settles them: each is tried again once, whoever asks for it and however often.
+ * Reads a group's dead-letter topic and settles its letters, which means redriving or dropping them. Each letter is
+ * redriven only once, however many callers request it. No letter is lost or redriven twice in these cases:
  *
- * | event | why no letter is tried again twice, or lost |
- * |---|---|
- * | two programs settle letters at the same time | both use the same transactional id, so the one that started last stops the other, and first learns what that had committed |
- * | a program dies in between | letters and the note that they are settled are in one transaction: what is not settled is found by the next one |
- * | the answer to a commit is lost | the notes are read again |
- * | the topic is emptied while it is read | only what lies before the first open letter is deleted |
+ * - Two programs settle letters concurrently. Both use the same transactional id, so the later one fences the earlier
+ *   one, and then reads what that one has committed.
+ * - A program crashes midway. The redriven letters and the note that marks them as settled share one transaction, so
+ *   the next call finds all unsettled letters.
+ * - The response to a commit is lost. The notes are read again to learn the outcome.
+ * - The topic is truncated while it is being read. Only records before the first unsettled letter are deleted.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
@@ -30,7 +31,7 @@ import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-lette
 export type Settlement = 'redrive' | 'drop'
 export type Choice = (letter: DeadLetter) => boolean
 
-/** Of one transaction. */
+/** The limits for one transaction. */
 const lettersMax = 500
 const bytesMax = 4 * 2 ** 20
 const transactionMs = 60_000
@@ -47,7 +48,7 @@ export class DeadLetterBox {
     this.#names = names
   }
 
-  /** The letters that nobody has settled, in order within each partition. */
+  /** Yields the unsettled letters, in order within each partition. */
   async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
@@ -57,7 +58,7 @@ export class DeadLetterBox {
     }
   }
 
-  /** @returns how many letters were settled */
+  /** Redrives or drops the chosen letters. @returns the number of letters settled */
   async settle (settlement: Settlement, isChosen: Choice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
@@ -69,7 +70,7 @@ export class DeadLetterBox {
       transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`,
       transactionMs
     }, failureSettings)
-    // From now on nobody else can commit anything with this id, and what was committed before can be read.
+    // The empty transaction fences all other users of this id, and makes their earlier commits readable.
     await transactions.run(() => {}, signal)
     const ranges = (await this.#ranges())!
     const settled = await SettledLetters.among(this.#read(ranges, signal))
@@ -88,12 +89,12 @@ export class DeadLetterBox {
       batch = new SettlementBatch(settlement, this.#names)
     }
     count += await this.#store(batch, transactions, signal)
-    // The letters are settled without it, and the next call tries it again.
+    // Truncation is optional: the letters are already settled, and the next call tries again.
     await this.#empty(ranges, firstLeft, signal).catch(() => {})
     return count
   }
 
-  /** @returns undefined if there is no such topic, as nothing has failed yet */
+  /** Returns each partition's offset range, or undefined if the topic does not exist because nothing has failed yet. */
   async #ranges (): Promise<Ranges | undefined> {
     const { cluster } = this.#client.router
     const { deadLetters } = this.#names
@@ -107,7 +108,7 @@ export class DeadLetterBox {
     })
   }
 
-  /** Repeats a lookup while brokers are away, within the client's timeout. */
+  /** Retries a lookup while brokers are unavailable, until the client's timeout. */
   async #request<T> (lookUp: () => Promise<T>): Promise<T> {
     return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
   }
@@ -135,7 +136,7 @@ export class DeadLetterBox {
         return signal.throwIfAborted()
       } catch (error) {
         if (!(error instanceof BrokerError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error
-        // Somebody has deleted letters that are settled, or retention has.
+        // Another caller has deleted settled letters, or retention has removed some.
         for (const [partition, { start }] of await this.#ranges() ?? []) {
           next.set(partition, Math.max(start, next.get(partition) ?? 0))
         }
@@ -153,13 +154,16 @@ export class DeadLetterBox {
       }, signal)
     } catch (error) {
       if (!(error instanceof RingMQError) || error.code !== 'OUTCOME_UNKNOWN') throw error
-      await transactions.run(() => {}, signal) // the coordinator answers when the one before has ended
+      await transactions.run(() => {}, signal) // this waits until the previous transaction has ended
       if (!(await SettledLetters.among(this.#read((await this.#ranges())!, signal))).has(batch.first)) throw error
     }
     return batch.count
   }
 
-  /** Deletes what lies before the first letter that is left. So the topic has as many messages as there are letters, at least where all are settled. */
+  /**
+   * Deletes the records before the first unsettled letter. The topic's message count then reflects the number of
+   * letters, at least in partitions where all are settled.
+   */
   async #empty (ranges: Ranges, firstLeft: Map<number, number>, signal: AbortSignal): Promise<void> {
     const { router } = this.#client
     const { deadLetters: name } = this.#names
@@ -217,7 +221,7 @@ class SettlementBatch {
     note.add(offset)
   }
 
-  /** This letter stays. */
+  /** Records that a letter stays unsettled, which ends the current range of the note. */
   leave ({ partition }: ConsumedMessage): void {
     this.#notes.get(partition)?.interrupt()
   }

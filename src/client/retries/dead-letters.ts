@@ -1,4 +1,4 @@
-/** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
+/** The public API for the messages that a group has given up on. The first call loads the implementation. */
 import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -10,30 +10,39 @@ import { checkedPolicy, type CheckedPolicy, type RetryPolicy } from './retry-pol
 
 /** Options of `client.deadLetters()`. */
 export interface DeadLettersOptions {
-  /** The consumers that failed. */
+  /** The consumer group that failed to process the messages. */
   readonly group: string
-  /** The topic that they read. */
+  /** The topic that the group read the messages from. */
   readonly topic: string
-  /** As for the consumer. `topicSuffix` says where the dead letters are; the rest counts for `handleFailedMessage`. */
+  /**
+   * The consumer's retry policy. `topicSuffix` locates the dead-letter topic, and the other fields apply to
+   * `handleFailedMessage`.
+   */
   readonly retry?: RetryPolicy | undefined
 }
 
-/** Chooses the dead letters for which all of this is true. */
+/** Selects the dead letters that match all of the given fields. */
 export interface DeadLetterFilter {
-  /** As `list` shows them. */
+  /** The ids of the letters, as returned by `list`. */
   readonly ids?: readonly string[] | undefined
   /** The key of the message. */
   readonly key?: string | Uint8Array | undefined
-  /** A part of the error's text. */
+  /** A substring of the error text. */
   readonly error?: string | undefined
 }
 
-/** Which dead letters a call is about. All must be asked for as such: a filter whose value is undefined by mistake is refused. */
+/**
+ * Selects the dead letters for a call. To select all, pass `{ all: true }`. An empty filter is rejected, so a value
+ * that is undefined by mistake cannot select everything.
+ */
 export type DeadLetterChoice = DeadLetterFilter | { readonly all: true }
 
 /** Options of `deadLetters.handleFailedMessage`. */
 export interface HandleOptions {
-  /** Puts the message away if this is committed: with the offset behind the message in it, none is lost or put away twice. */
+  /**
+   * Stores the message as part of this transaction. If the transaction also commits the offset after the message, the
+   * message is neither lost nor stored twice.
+   */
   readonly transaction?: Transaction | undefined
 }
 
@@ -46,7 +55,7 @@ interface Opened {
   readonly handler: FailureHandler
 }
 
-/** Shows the messages of a topic that a group has given up, tries them again, or drops them. Every failure is a `RingMQError`. */
+/** Lists, redrives and drops the messages of a topic that a group has given up on. Every failure is a `RingMQError`. */
 export class DeadLetters {
   readonly #topic: string
   readonly #group: string
@@ -54,7 +63,7 @@ export class DeadLetters {
   readonly #load: () => Promise<OpenClient>
   #opened: Promise<Opened> | undefined
 
-  /** Programs get theirs from `client.deadLetters()`. @internal */
+  /** Get an instance from `client.deadLetters()`. @internal */
   constructor (options: DeadLettersOptions, load: () => Promise<OpenClient>) {
     requireObject('options', options, "{ group: 'billing', topic: 'orders' }")
     const { group, topic, retry } = options
@@ -79,19 +88,21 @@ export class DeadLetters {
     for await (const letter of box.letters(signal)) if (isChosen(letter)) yield letter
   }
 
-  /** Returns a dead letter; undefined if there is none with this id, or no longer. */
+  /** Returns the dead letter with this id, or undefined if it does not exist or was already redriven or dropped. */
   async show (id: string, options: CallOptions = {}): Promise<DeadLetter | undefined> {
     const [letter] = await this.#call(async () => await Array.fromAsync(this.list({ ids: [id], ...options })))
     return letter
   }
 
   /**
-   * Has the group of the failed consumers try letters again, at once and with all their attempts. Others that read the topic do not get them.
+   * Sends dead letters back to the group that failed on them, for immediate delivery and with a fresh set of attempts.
+   * Other groups that read the topic do not get them.
    *
-   * Each letter is tried again once, also if this is called twice at the same time or dies in between: then the rest is left for the next call.
+   * Each letter is redriven only once, even with concurrent calls. If a call crashes midway, the remaining letters are
+   * left for the next call.
    *
-   * @returns how many letters
-   * @throws RingMQError  PRODUCER_FENCED: another call has taken over
+   * @returns the number of letters redriven
+   * @throws RingMQError  PRODUCER_FENCED if a concurrent call has taken over
    * @example await deadLetters.redrive({ error: 'no connection' })
    */
   async redrive (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
@@ -100,10 +111,10 @@ export class DeadLetters {
   }
 
   /**
-   * Deletes letters.
+   * Deletes dead letters.
    *
-   * @returns how many
-   * @throws RingMQError  PRODUCER_FENCED: another call has taken over
+   * @returns the number of letters deleted
+   * @throws RingMQError  PRODUCER_FENCED if a concurrent call has taken over
    *
    * @example await deadLetters.drop({ ids: ['0-17'] })
    */
@@ -113,12 +124,13 @@ export class DeadLetters {
   }
 
   /**
-   * Puts a message away that a consumer of another kind has failed to work on: into the topic of retries, or after the last attempt among the dead letters.
-   * When this has resolved, the offset behind the message can be committed.
+   * Stores a message that a consumer other than `RetryingConsumer` failed to process. The message goes to the retry
+   * topic, or to the dead-letter topic after its last attempt. Once the call resolves, you can commit the offset after
+   * the message.
    *
-   * @param message  as it was read, from the topic or from that of the retries
-   * @param failure  what the work threw, or its text and time
-   * @returns when the message is tried again; null if it is a dead letter now
+   * @param message  the message as it was read from the original topic or the retry topic
+   * @param failure  the error that the handler threw, or its text and time
+   * @returns the time of the next attempt as `due`, which is null if the message is now a dead letter
    */
   async handleFailedMessage (
     message: FailedMessage,

@@ -1,16 +1,17 @@
 /**
- * A message that fails, as it waits in the topic of retries and in the end among the dead letters: key, value and headers as they were, and
- * headers that say where it came from and what became of it.
+ * The format of a failed message in the retry topic and the dead-letter topic. It keeps its key, value and headers, and
+ * gains headers that record its origin and its failures.
  *
  * | header `ringmq-dlq-…` | value |
  * |---|---|
- * | `topic`, `partition`, `offset`, `timestamp` | where and when it was first sent |
- * | `group` | the consumers that failed |
- * | `attempts` | how often they did |
- * | `error` | of the last attempt, with its causes, at most 1 KiB |
+ * | `topic`, `partition`, `offset`, `timestamp` | where and when the message was first sent |
+ * | `group` | the consumer group that failed to process it |
+ * | `attempts` | the number of failed attempts |
+ * | `error` | the last error with its causes, at most 1 KiB |
  * | `first-failure`, `last-failure` | milliseconds since 1970 |
  *
- * Only what is read from these two topics is believed to have such headers: a copy of a dead letter that somebody sends to `orders` begins anew.
+ * These headers are trusted only in these two topics. A copy of a dead letter that is sent to the original topic starts
+ * again at its first attempt.
  */
 import type { Moment, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
@@ -19,38 +20,38 @@ import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
 
-/** A message that a consumer of any kind has read. */
+/** A message that any kind of consumer has read and failed to process. */
 export interface FailedMessage extends ProduceMessage {
   readonly partition: number
   readonly offset: number | bigint
-  /** Milliseconds since 1970. */
+  /** When the message was sent, in milliseconds since 1970. */
   readonly timestamp?: number | undefined
-  /** As this SDK's consumers give them. */
+  /** All values of repeated headers, as this SDK's consumers provide them. */
   readonly repeatedHeaders?: ConsumedMessage['repeatedHeaders']
 }
 
 /** Why and when a message failed. */
 export interface FailureInfo {
   readonly errorMessage: string
-  /** Now by default. */
+  /** When the failure occurred; the current time by default. */
   readonly failureTime?: Moment | undefined
 }
 
-/** A message as it was first sent, also when it is tried again. */
+/** A message for a retrying consumer. On a retry it still has its original topic, partition, offset and timestamp. */
 export interface RetriedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
-  /** 1 for the first attempt. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** When it failed for the first time; null if it has not. */
+  /** When the message first failed, or null if it has not failed. */
   readonly firstFailure: Date | null
 }
 
-/** A message as it was first sent, with what became of it. */
+/** A message that its group has given up on, as it was originally sent, with the details of its failures. */
 export interface DeadLetter extends ConsumedMessage {
-  /** `PARTITION-OFFSET` in the topic of the dead letters. */
+  /** The letter's position in the dead-letter topic, as `PARTITION-OFFSET`. */
   readonly id: string
-  /** How often it failed. */
+  /** The number of failed attempts. */
   readonly attempts: number
-  /** The error of the last attempt; null if whoever put the letter there did not say. */
+  /** The error of the last attempt, or null if the letter was stored without one. */
   readonly error: string | null
   readonly firstFailure: Date | null
   readonly lastFailure: Date | null
@@ -58,41 +59,47 @@ export interface DeadLetter extends ConsumedMessage {
 
 export interface Failure {
   readonly message: RetriedMessage
-  /** Where it goes. */
+  /** The retry and dead-letter topics for the message. */
   readonly names: RetryNames
   readonly error: unknown
   readonly atMs: number
-  /** It is not to be tried again. */
+  /** If true, the message becomes a dead letter without further retries. */
   readonly isLast?: boolean
 }
 
 const prefix = 'ringmq-dlq-'
-/** What a broker takes for orders in a topic with delays. Elsewhere these are headers like others, but their messages come here, too. */
+/**
+ * Whether a header is a delay instruction. Other topics treat these as ordinary headers, so a failed message may carry
+ * them, but the retry topic would act on them.
+ */
 const isOrder = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
 export const deliverAtHeader = 'ringmq-deliver-at'
-/** The broker says with it when the retry was put there. */
+/** The header in which the broker records when a retry was stored. */
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024
-/** Brokers delay no batch of more than 24 MiB, however well it compresses. */
+/** Brokers do not delay a batch of more than 24 MiB, however well it compresses. */
 const retryBytesMax = 23 * 2 ** 20
 
 type Headers = ConsumedMessage['headers']
 const without = <T>(headers: Readonly<Record<string, T>>, isLeftOut: (name: string) => boolean): Record<string, T> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
-/** As a producer takes them: a list for each that is repeated. */
+/** Returns the headers in the form that a producer accepts, with a list for each repeated header. */
 const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> => ({
   ...headers,
   ...repeatedHeaders
 })
 const isOwn = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
 const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
-/** Undefined if there is none: anybody can write to a topic. */
+/**
+ * Parses a numeric header. It returns undefined if the header is missing or malformed, since any client can write to
+ * the topic.
+ */
 function numberOf (headers: Headers, name: string): number | undefined {
   const text = textOf(headers, name)
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
 }
 
-/** The message as it was first sent, from one that was read from the topic of retries or from the dead letters. */
+/** Reconstructs the original message from a record of the retry topic or the dead-letter topic. */
 export function originalOf (message: ConsumedMessage): RetriedMessage {
   const { headers, key, value } = message
   const firstFailureMs = numberOf(headers, 'first-failure')
@@ -111,7 +118,7 @@ export function originalOf (message: ConsumedMessage): RetriedMessage {
   }
 }
 
-/** From a message in the topic of the dead letters. */
+/** Converts a record of the dead-letter topic to a {@link DeadLetter}. */
 export function letterOf (message: ConsumedMessage): DeadLetter {
   const { attempt, ...original } = originalOf(message)
   const lastFailureMs = numberOf(message.headers, 'last-failure')
@@ -124,23 +131,23 @@ export function letterOf (message: ConsumedMessage): DeadLetter {
   }
 }
 
-/** @param place  in the topic of the dead letters */
+/** Returns a letter's id from its position in the dead-letter topic. */
 export const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string =>
   `${partition}-${offset}`
 
-/** When a message is tried again; undefined: it is a dead letter. */
+/** Returns the time of a message's next attempt, or undefined if it becomes a dead letter. */
 function dueMsOf ({ message, atMs, isLast = false }: Failure, policy: CheckedPolicy): number | undefined {
   const isRetried = !isLast && message.attempt <= policy.maxRetries && bytesOf(message) <= retryBytesMax
   return isRetried ? atMs + retryDelayMs(policy, message.attempt) : undefined
 }
 
-/** The size of a message without compression, and a little more for the length of each header. */
+/** Returns the uncompressed size of a message, plus an allowance for each length field. */
 export function bytesOf ({ key, value, headers = {} }: RawMessage): number {
   const fields = Object.entries(headers).flatMap(([name, values]) => [values].flat().flatMap(each => [name, each]))
   return [key, value, ...fields].reduce((sum: number, field) => sum + Buffer.byteLength(field ?? '') + 5, 0)
 }
 
-/** The message for the topic of retries, or after the last attempt for the dead letters. */
+/** Builds the record for the retry topic, or for the dead-letter topic after the last attempt. */
 export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage {
   const { message, names: { group, retries, deadLetters }, error, atMs } = failure
   const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
@@ -167,7 +174,7 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
   }
 }
 
-/** Tells of a message that is tried again later, or is a dead letter now. */
+/** Publishes the diagnostics event for a message that will be retried or has become a dead letter. */
 export function publishFailure (failure: Failure, policy: CheckedPolicy): void {
   const dueMs = dueMsOf(failure, policy)
   const channel = dueMs === undefined ? messageGivenUp : messageRetried
@@ -176,7 +183,9 @@ export function publishFailure (failure: Failure, policy: CheckedPolicy): void {
   channel.publish({ group, message, attempts: attempt, error, due: dueMs === undefined ? null : new Date(dueMs) })
 }
 
-/** A dead letter for the topic of retries, where it is delivered at once and has all its attempts again. */
+/**
+ * Builds the record that redrives a dead letter. It goes to the retry topic without a delay, with its attempts reset.
+ */
 export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): RawMessage {
   const original = originalOf(letter)
   const { topic, partition, offset, timestamp, key, value } = original

@@ -1,4 +1,4 @@
-/** Puts failed messages away that another consumer has read. */
+/** Stores the failed messages of other kinds of consumers in the retry topic or the dead-letter topic. */
 import { systemClock } from '../../base/clock.ts'
 import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -46,7 +46,7 @@ export class FailureHandler {
       await raiseSizeLimitFor(this.#client.router, stored)
       await (transaction ?? (this.#writer ??= this.#client.produce(failureSettings).writer.messages)).send(stored)
     } catch (error) {
-      this.#topics = undefined // they may have been deleted, or too small
+      this.#topics = undefined // the topics may have been deleted, or their size limit may be too low
       throw error
     }
     publishFailure(failed, this.#policy)

@@ -1,6 +1,6 @@
 /**
- * Stores failed messages together with the offsets behind them: both or neither. On a cluster without transactions the offsets come second, so
- * a failure in between puts messages away twice.
+ * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
+ * offsets are committed second, so a crash in between stores the messages twice.
  */
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
@@ -13,15 +13,15 @@ import { bytesOf, type Failure, messageOf, publishFailure } from './failed-messa
 import type { CheckedPolicy } from './retry-policy.ts'
 import { raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 
-/** What is done in a partition since its last commit. */
+/** The progress in a partition since its last commit. */
 export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
-  /** Some failures lie behind the offset, so the committed offset does not tell whether they are stored. */
+  /** Whether some failures lie beyond `next`. If so, the committed offset does not show whether they were stored. */
   hasLaterFailures?: boolean
 }
 
-/** Compressed messages can unpack to more than a client lets wait for responses. */
+/** Bounds the bytes in flight, because decompressed messages could exceed the client's admission limit. */
 const inFlightBytesMax = 32 * 2 ** 20
 
 export class FailureStore {
@@ -35,7 +35,10 @@ export class FailureStore {
     this.#policy = policy
   }
 
-  /** @param isAgain  it failed before: it may be done all the same, or somebody may have deleted or changed the topics */
+  /**
+   * @param isAgain  whether an earlier attempt failed. It may have succeeded regardless, or the topics may have been
+   *   deleted or changed
+   */
   async store (
     progress: readonly Progress[],
     generation: Generation,
@@ -93,7 +96,7 @@ async function sendAll (
   await Promise.all(inFlight)
 }
 
-/** The answer waits for a transaction whose end is not known yet. */
+/** Whether the offsets are already committed. The lookup waits for any transaction whose outcome is still open. */
 async function isCommitted (
   next: readonly NextOffset[],
   generation: Generation,

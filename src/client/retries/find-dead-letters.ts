@@ -1,17 +1,17 @@
-/** Finds the topics with dead letters by their setting `ringmq.retry.of`, whatever they are called. */
+/** Finds dead-letter topics by their setting `ringmq.retry.of`, whatever their names are. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { parseRetryOf, type RetryNames, retryNames } from './retry-names.ts'
 
-/** Of DescribeConfigs. */
+/** The resource type of a topic in DescribeConfigs. */
 const topicResource = 2
 const configurationKeys = ['ringmq.retry.of', 'ringmq.delay']
-/** Topics that are asked about at once. */
+/** The maximum number of topics in one DescribeConfigs request. */
 const topicsAtOnce = 1000
 
-/** By topic and group. */
+/** Returns the names of all dead-letter topics, sorted by original topic and group. */
 export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> {
   const topics = await cluster.userTopics()
   const found: RetryNames[] = []
@@ -25,11 +25,11 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       const { errorCode, errorMessage, resourceName: deadLetters, configs }
         of (await (await cluster.any()).request(describeConfigs, 4, { resources })).results
     ) {
-      if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // it has just been deleted
+      if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // the topic has just been deleted
       check(errorCode, errorMessage)
       const [retryOf, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
       const of = parseRetryOf(retryOf ?? '')
-      // The topic of the retries has the same setting, and delays.
+      // A retry topic has the same setting, but also has delays enabled.
       if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
   }

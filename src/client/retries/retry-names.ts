@@ -1,20 +1,21 @@
 /**
- * How the topics for the failed messages of a group are called: `orders.billing.retry` and `orders.billing.dlq`.
+ * Derives the names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`.
  *
- * The name of a group may have any character, that of a topic few. So each byte of the group's name becomes `_xx`, but letters, digits and `-`.
- * As the group's part has no dot, no two groups get the same topic. Names that would be too long end in a hash before the suffix: only
- * these could meet, and the setting `ringmq.retry.of` of the topic tells them apart.
+ * A group name may contain any character, but a topic name may not. So each byte of the group name other than letters,
+ * digits and `-` is escaped as `_xx`. The escaped name has no dot, so no two groups get the same topic. A name that
+ * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's
+ * setting `ringmq.retry.of` detects that.
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import { retrySuffix, defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {
-  /** Where the messages come from. */
+  /** The original topic. */
   readonly topic: string
   readonly group: string
-  /** The topic in which failed messages wait until they are tried again. */
+  /** The topic in which failed messages wait for their next attempt. */
   readonly retries: string
-  /** The topic of those that are not tried again. */
+  /** The topic for messages that are no longer retried. */
   readonly deadLetters: string
 }
 
@@ -40,10 +41,10 @@ function shortened (stem: string, suffix: string): string {
   return stem.slice(0, nameCharsMax - end.length) + end
 }
 
-/** The value of `ringmq.retry.of`. */
+/** Returns the value of the setting `ringmq.retry.of`. */
 export const retryOf = ({ topic, group }: Pick<RetryNames, 'topic' | 'group'>): string => `${topic}/${group}`.trim()
 
-/** Topic and group from the value of `ringmq.retry.of`; undefined if it is something else. */
+/** Parses the value of `ringmq.retry.of` into topic and group, or returns undefined if it is malformed. */
 export function parseRetryOf (value: string): { topic: string, group: string } | undefined {
   const at = value.indexOf('/')
   return at < 1 || at === value.length - 1 ? undefined : { topic: value.slice(0, at), group: value.slice(at + 1) }

@@ -1,28 +1,32 @@
-/** How often a message that failed is tried again, and when. */
+/** The retry policy for failed messages, and its validation. */
 import { backOffMs } from '../../base/back-off.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
-/** How often a message that failed is tried again, and when. */
+/** How often and when a failed message is retried. */
 export interface RetryPolicy {
   /**
-   * `later`, the default: other messages overtake one that waits. `wait` keeps the order: a message is tried again in its place, and the rest of its
-   * partition waits for it. Then a restart of the consumer begins with the first attempt again.
+   * With `later`, the default, other messages overtake a message that waits for its retry. With `wait` the order is
+   * kept: the message is retried in place, and the rest of its partition waits. In that mode a restart of the consumer
+   * resets the attempt count.
    */
   readonly mode?: RetryMode | undefined
-  /** How often a message is tried again after its first failure; 3 by default. After that, or at once with 0, it is a dead letter. */
+  /**
+   * The number of retries after the first failure; 3 by default. After the last retry, or at once with 0, the message
+   * becomes a dead letter.
+   */
   readonly maxRetries?: number | undefined
-  /** How long it waits after its first failure; `'2s'` by default. */
+  /** The delay before the first retry; `'2s'` by default. */
   readonly initialDelay?: Duration | undefined
-  /** How many times longer it waits after each further failure; 2 by default. */
+  /** The factor by which the delay grows after each further failure; 2 by default. */
   readonly backoffFactor?: number | undefined
-  /** Longest wait; `'30s'` by default. */
+  /** The longest delay between attempts; `'30s'` by default. */
   readonly maxDelay?: Duration | undefined
-  /** End of the name of the topic with the dead letters; `'.dlq'` by default. */
+  /** The suffix of the dead-letter topic's name; `'.dlq'` by default. */
   readonly topicSuffix?: string | undefined
 }
 
-/** What happens to the other messages while one waits for its next attempt. */
+/** Whether other messages overtake a message that waits for its retry (`later`), or wait for it (`wait`). */
 export type RetryMode = typeof modes[number]
 
 export interface CheckedPolicy {
@@ -46,7 +50,7 @@ const optionNames = [
 export const retrySuffix = '.retry'
 export const defaultDeadSuffix = '.dlq'
 const retriesMax = 1000
-/** Below what a topic allows by default (`ringmq.delay.max`), so that clocks may differ. */
+/** This is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */
 const delayMsMax = 30 * 86_400_000
 
 /** @throws RingMQError  INVALID_ARGUMENT */
@@ -94,7 +98,7 @@ function delayOf (name: string, delay: Duration): number {
   return ms
 }
 
-/** How long a message waits after so many failures. */
+/** Returns the delay before the next attempt after this many failures. */
 export function retryDelayMs ({ initialDelayMs, backoffFactor, maxDelayMs }: CheckedPolicy, failures: number): number {
   return Math.round(backOffMs({ firstMs: initialDelayMs, msMax: maxDelayMs, factor: backoffFactor }, failures))
 }

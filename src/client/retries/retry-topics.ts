@@ -1,8 +1,8 @@
 /**
- * Makes the two topics of a group's failed messages, and refuses topics that are something else.
+ * Creates a group's retry and dead-letter topics, and rejects existing topics that serve another purpose.
  *
- * They are ordinary topics, which somebody may have made before, deleted or changed. So they are looked at when a consumer starts, and again after each
- * failure to write to them.
+ * They are ordinary topics, which an operator may have created, deleted or changed. So they are checked when a consumer
+ * starts, and again after each failed write to them.
  */
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
@@ -13,15 +13,15 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { bytesOf } from './failed-message.ts'
 import { type RetryNames, retryOf } from './retry-names.ts'
 
-/** Room for the headers that a failure adds. */
+/** The allowance for the headers that are added to a failed message. */
 const headerBytes = 64 * 1024
 const batchOverheadBytes = 128
 const bytesSetting = 'max.message.bytes'
 const bytesMax = 2 ** 31 - 1
 const ofSetting = 'ringmq.retry.of'
-/** They say what a topic is for; people may change the others. */
+/** The settings that identify a topic's purpose. Operators may change all others. */
 const identifyingSettings = [ofSetting, 'ringmq.delay']
-/** A retry is kept as safely and as long as the message that it stands for. */
+/** The settings copied from the original topic, so that a failed message keeps its durability and retention. */
 const inherited: ReadonlySet<string> = new Set([
   'min.insync.replicas',
   'retention.bytes',
@@ -29,12 +29,14 @@ const inherited: ReadonlySet<string> = new Set([
   'ringmq.flush'
 ])
 
-/** A large message may have passed the brokers' limit for requests only because it was compressed. */
+/**
+ * Large batches are compressed, because a message may have met the brokers' request size limit only when compressed.
+ */
 export const failureSettings = producerSettings({ compression: 'gzip', compressionThreshold: 2 ** 20 })
 
 type Settings = Readonly<Record<string, string>>
 
-/** @throws RingMQError  INVALID_CONFIG: a topic of this name belongs to somebody else */
+/** Creates or checks both topics. @throws RingMQError  INVALID_CONFIG if one of them exists for another purpose */
 export async function openRetryTopics (router: TopicRouter, names: RetryNames): Promise<void> {
   const origin = await router.find(names.topic, true)
   const shared = {
@@ -45,7 +47,10 @@ export async function openRetryTopics (router: TopicRouter, names: RetryNames): 
   await openTopic(router, names.deadLetters, origin, shared)
 }
 
-/** Raises the size limit of a message's topic, if the message fitted into its original topic only because it was compressed. */
+/**
+ * Raises the size limit of a message's target topic if necessary. That happens if the message fitted into its original
+ * topic only when compressed.
+ */
 export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessage): Promise<void> {
   const bytes = bytesOf(message) + batchOverheadBytes
   if (bytes <= headerBytes) return
@@ -74,7 +79,8 @@ async function createTopic (
   wanted: Settings
 ): Promise<void> {
   const settings = (await cluster.topicSettings(from)).filter(({ name }) => inherited.has(name))
-  // Whatever the brokers' default is: a message that fails again has the same key and value.
+  // Deduplication must be off whatever the brokers' default is, because a message that fails again has the same key and
+  // value.
   const all = { ...wanted, 'ringmq.dedup': 'off' }
   await cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [
     ...settings,
@@ -98,14 +104,14 @@ async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Pr
       }; if nobody else needs it, delete it or set this`
     )
   }
-  // The limit of the topic that the messages come from may have been raised.
+  // The original topic's size limit may have been raised since.
   const bytes = wanted[bytesSetting]
   if (bytes !== undefined && Number(found.get(bytesSetting) ?? 0) < Number(bytes)) {
     await cluster.alterTopicSettings(name, [{ name: bytesSetting, value: bytes }])
   }
 }
 
-/** @throws RingMQError  INVALID_CONFIG: the topic of this name holds something else */
+/** @throws RingMQError  INVALID_CONFIG if the dead-letter topic exists for another purpose */
 export async function checkDeadLetters (cluster: Cluster, names: RetryNames): Promise<void> {
   await checkTopic(cluster, names.deadLetters, { [ofSetting]: retryOf(names) })
 }

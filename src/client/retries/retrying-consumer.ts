@@ -1,6 +1,5 @@
 /**
- * Reads topics as a member of a group, and tries messages again that fail, each time later: this is what programs use; the modules that do the work
- * are loaded by the first call.
+ * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
@@ -21,51 +20,59 @@ import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-pol
 export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer>
   extends Omit<GroupOptions<Key, Value>, 'retries'>
 {
-  /** How often and when a message that failed is tried again. */
+  /** How often and when a failed message is retried. */
   readonly retry?: RetryPolicy | undefined
   /**
-   * Names this process, such as `billing-1`: after a crash the next one with this name goes on at once. By default it is random: then the
-   * `sessionTimeout` has to pass.
+   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over at
+   * once. By default the id is random, so recovery waits for the `sessionTimeout`.
    */
   readonly transactionalId?: string | undefined
 }
 
 /** Options of `retryingConsumer.run`. */
 export interface RetryingRunOptions extends CallOptions {
-  /** Most messages that are worked on at once; 1 by default. Messages of a partition with the same key are worked on in their order. */
+  /**
+   * The maximum number of messages that are processed concurrently; 1 by default. Messages with the same key in a
+   * partition are processed in order.
+   */
   readonly concurrency?: number | undefined
 }
 
-/** Of a transaction, which holds only what is stored already in memory. If it takes longer it is aborted, and sent again. */
+/**
+ * The timeout of the transactions that store failures. They contain no handler calls, only data that is already in
+ * memory. A transaction that takes longer is aborted and retried.
+ */
 const transactionMs = 20_000
 
 /**
- * Reads topics together with the others of its group. Messages that fail are tried again later.
+ * Reads topics as a member of a consumer group, and retries failed messages later.
  *
- * Every failure of its own is a `RingMQError`. What the work throws lets only its message fail.
+ * Every failure of the consumer itself is a `RingMQError`. An error that the handler throws fails only that message.
  */
 export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
   readonly #deserializer: Deserializer<Key, Value>
   readonly #policy: CheckedPolicy
 
-  /** Programs get theirs from `client.retryingConsumer()`. @internal */
+  /** Get an instance from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const loop = loopOptions(options, ['retry', 'transactionalId'])
     if ('retries' in options) {
       throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
     }
     const { transactionalId, retry } = options
-    transactionMsOf({ transactionalId }) // refuses a wrong id
+    transactionMsOf({ transactionalId }) // validates the id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options.deserializers)
     this.#policy = checkedPolicy(retry)
   }
 
   /**
-   * Has each message worked on until the signal, or until the client or this consumer is closed; then the work under way is finished.
+   * Calls the handler for each message until the signal is aborted, or the client or this consumer is closed. Running
+   * handlers are allowed to finish.
    *
-   * A message whose work throws is tried again later, and others go on meanwhile. After its last attempt it is a dead letter: see
-   * `client.deadLetters()`. A crash can repeat the work of messages that were just done, so it must bear that.
+   * If the handler throws, the message is retried later while other messages continue. After its last attempt it
+   * becomes a dead letter; see `client.deadLetters()`. A crash can cause recently processed messages to be processed
+   * again, so the handler must tolerate duplicates.
    *
    * @example await consumer.run(async ({ value }) => { await sendMail(value) })
    */

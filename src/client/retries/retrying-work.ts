@@ -1,23 +1,28 @@
 /**
- * Works on messages, and moves those that fail into the topic of retries or among the dead letters.
+ * Processes messages, and moves those that fail to the retry topic or the dead-letter topic.
  *
  * ```
  *  offsets     17 ok   18 failed   19 ok   20 failed   21 ok
- *              one transaction:  18 and 20 into orders.billing.retry | the group goes on at 22
+ *              one transaction:  18 and 20 into orders.billing.retry | commit offset 22
  * ```
  *
- * Offsets are cumulative, so a failure waits in memory until the offset behind it is committed, with all others below. What could go wrong:
+ * Offsets are cumulative, so a failure stays in memory until the offset after it can be committed together with all
+ * earlier ones. No message is lost or stored twice in these cases:
  *
- * | event | why nothing is lost, and no message is put away twice |
- * |---|---|
- * | the process dies during the work | no offset is committed: all since the last commit is worked on again |
- * | it dies when the failures and offsets are sent, but not committed | the transaction is aborted at its time-out, or when a process with the same id starts. Until then the next owner waits for the offsets |
- * | the partitions go to another member meanwhile | the group refuses offsets of an older generation, which aborts the transaction |
- * | the answer to the commit is lost | the committed offsets tell whether it was done |
- * | the topic of retries is full, too small or deleted | the work is not done again, but its partition stands until the failures are stored. A deleted topic is made again |
- * | the consumer stops, or the group rebalances | what is finished is committed at once, and again when the running handlers have ended. A handler that fails from then on has no outcome, and its message comes again |
- * | a message ends the process | see `start-marks.ts` |
- * | a retry is delivered before the group has an offset in its topic | topics of retries are read from their beginning, whatever `start` says |
+ * - The process crashes in a handler. No offset is committed, so all messages since the last commit are processed
+ *   again.
+ * - The process crashes after sending failures and offsets, but before the commit. The transaction is aborted at its
+ *   timeout, or when a process with the same id starts. Until then the next owner waits for the offsets.
+ * - The partitions move to another member. The group rejects offsets of an older generation, which aborts the
+ *   transaction.
+ * - The response to the commit is lost. The committed offsets show whether the commit succeeded.
+ * - The retry topic is full or deleted, or its size limit is too low. The handler is not run again, but the partition
+ *   is paused until the failures are stored. A deleted topic is recreated.
+ * - The consumer stops or the group rebalances. Finished messages are committed at once, and again when the running
+ *   handlers have ended. A handler failure from then on is not recorded, and its message is redelivered.
+ * - A message crashes the process. See `start-marks.ts`.
+ * - A retry is delivered before the group has an offset in the retry topic. Retry topics are read from the beginning
+ *   regardless of `start`.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
@@ -41,36 +46,39 @@ export type RetriedWork = (message: RetriedMessage, context: WorkContext) => voi
 export interface RetryingWorkOptions {
   readonly policy: CheckedPolicy
   readonly work: RetriedWork
-  /** Most messages that are worked on at once. */
+  /** The maximum number of messages that are processed concurrently. */
   readonly concurrency: number
   readonly onError: (error: unknown) => void
-  /** By the topics that messages are read from. */
+  /** The topic names, keyed by both the original topic and its retry topic. */
   readonly names: ReadonlyMap<string, RetryNames>
   readonly marks: StartMarks
   readonly store: FailureStore
 }
 
-/** A partition that goes on later, with the messages that were taken from it already. */
+/** A paused partition, with the messages that were already taken from it. */
 interface PausedPartition {
   readonly ended: Promise<unknown>
   readonly messages: ConsumedMessage[]
   next: NextOffset[]
 }
 
-/** After so long the offsets of what is done are committed, so that less is worked on again after a crash. */
+/** Finished messages are committed at this interval, so that less work is repeated after a crash. */
 const commitMs = 5000
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
   readonly #options: RetryingWorkOptions
   readonly #paused = new Map<string, PausedPartition>()
-  /** Those that failed in partitions that stand for them, until they are worked on again. */
+  /** The messages that wait for an in-place retry, each mapped to its next attempt. */
   readonly #failed = new Map<ConsumedMessage, RetriedMessage>()
-  /** Of those that are done, with their failure if they have failed, until that is stored or their partition stands. */
+  /**
+   * The outcome of each processed message: its failure, or undefined for success. An entry is removed when the outcome
+   * is taken for a commit or an in-place retry.
+   */
   readonly #outcomes = new Map<ConsumedMessage, Failure | undefined>()
-  /** Resolves when nothing is worked on that was asked for so far. */
+  /** The tail of the queue that runs batches one at a time. It resolves when all queued batches have been processed. */
   #turn: Promise<unknown> = Promise.resolve()
-  /** The commit of the last mark, which must not overtake the commit that removes it. */
+  /** The commit of the latest start mark. It must complete before the commit that removes the mark is sent. */
   #marking: Promise<void> | undefined
 
   constructor (reading: Reading, options: RetryingWorkOptions) {
@@ -89,7 +97,7 @@ export class RetryingWork implements ReadingWork {
 
   async #inTurn (run: () => Promise<void>): Promise<void> {
     const done = this.#turn.then(run)
-    this.#turn = done.catch(() => {}) // whoever asked hears of it
+    this.#turn = done.catch(() => {}) // the caller gets the error
     await done
   }
 
@@ -103,7 +111,7 @@ export class RetryingWork implements ReadingWork {
       await untilAborted(attempts, over)
       if (!over.aborted) left = await this.#save(left, next)
     }
-    // The process may be killed, or lose its partitions, before its slowest handler ends.
+    // Commit before waiting: the process may be killed, or lose its partitions, before its slowest handler ends.
     try {
       if (left.length > 0) left = await this.#save(left, next)
     } finally {
@@ -112,12 +120,12 @@ export class RetryingWork implements ReadingWork {
     if (left.some(message => this.#outcomes.has(message))) await this.#save(left, next)
   }
 
-  /** Commits what is done. @returns what is left to do */
+  /** Commits the finished messages. @returns the messages that still have to be processed */
   async #save (messages: readonly ConsumedMessage[], next: readonly NextOffset[]): Promise<ConsumedMessage[]> {
     await this.#marking
     const done = new Map<string, Progress>()
     const left = this.#settle(messages, done)
-    // Behind the last message there may be markers of transactions.
+    // Transaction markers may follow the last message.
     for (const position of left.length === 0 ? next : []) {
       const paused = this.#paused.get(partitionName(position))
       if (paused === undefined) note(done, position)
@@ -128,7 +136,7 @@ export class RetryingWork implements ReadingWork {
     return left
   }
 
-  /** Until all are done, or it is time to commit. */
+  /** Processes messages until all are done or a commit is due. */
   async #attemptSome (messages: readonly ConsumedMessage[], givenUp: ReadonlySet<ConsumedMessage>): Promise<void> {
     const { over, context, turns } = this.#reading
     const { marks, concurrency } = this.#options
@@ -141,7 +149,7 @@ export class RetryingWork implements ReadingWork {
       async message => {
         while (turns.isDue()) await turns.next()
         if (this.#outcomes.has(message)) return true
-        // A mark would commit an offset behind messages that are not stored yet.
+        // In a paused partition, a start mark would commit an offset past failures that are not stored yet.
         if (this.#paused.has(partitionName(message))) return false
         if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
         if (isOneAtATime && !givenUp.has(message)) {
@@ -156,7 +164,7 @@ export class RetryingWork implements ReadingWork {
     )
   }
 
-  /** What has to be worked on in its order. */
+  /** Returns the ordering key. Messages with the same ordering key are processed one after another. */
   #orderingKeyOf (message: ConsumedMessage): string {
     const { concurrency, policy } = this.#options
     if (concurrency === 1) return ''
@@ -166,8 +174,9 @@ export class RetryingWork implements ReadingWork {
   }
 
   /**
-   * Takes what is done, in each partition up to the first message that is not, and at the end of the reading also behind it.
-   * @returns what is left to do
+   * Moves outcomes into `done`, in each partition up to the first unfinished message. When the reading ends, it also
+   * takes the outcomes after that message.
+   * @returns the messages that still have to be processed
    */
   #settle (messages: readonly ConsumedMessage[], done: Map<string, Progress>): ConsumedMessage[] {
     const { over, offsets } = this.#reading
@@ -186,7 +195,7 @@ export class RetryingWork implements ReadingWork {
       if (!this.#outcomes.has(message) || (gap !== undefined && !isEnding)) {
         if (gap !== undefined) return true
         unfinished.set(name, { topic, partition, offset })
-        // This commit removes the mark: the message has not ended the process.
+        // This commit removes the start mark, because the message did not crash the process.
         if (isEnding) note(done, { topic, partition, offset })
         return true
       }
@@ -195,7 +204,7 @@ export class RetryingWork implements ReadingWork {
         offsets.finished.add(message)
         note(done, gap, failure).hasLaterFailures ||= failure !== undefined
       } else if (failure !== undefined && this.#isTriedInPlace(failure)) {
-        // The commit also tells that this message did not end the process.
+        // This commit also removes the start mark, because the message did not crash the process.
         note(done, { topic, partition, offset })
         publishFailure(failure, this.#options.policy)
         this.#waitFor(message, failure)
@@ -236,7 +245,7 @@ export class RetryingWork implements ReadingWork {
       : originalOf(message)
   }
 
-  /** Stores the failures and the offsets. If that fails, its partitions stand until it is done. */
+  /** Stores the failures and commits the offsets. If that fails, the partitions are paused until a retry succeeds. */
   async #commit (progress: readonly Progress[]): Promise<void> {
     if (progress.length === 0) return
     const { over, generation, member } = this.#reading
@@ -244,13 +253,16 @@ export class RetryingWork implements ReadingWork {
       await this.#options.store.store(progress, generation, member)
     } catch (error) {
       if (!this.#mayStoreLater(error) || progress.some(({ hasLaterFailures }) => hasLaterFailures)) throw error
-      // Each by itself: most may go on at once.
+      // Retry each partition separately, because most of them can probably continue at once.
       if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
       else for (const each of progress) this.#pause(each.next, this.#storeLater(each))
     }
   }
 
-  /** When the reading is over, only an outage is waited out: others may be waiting for the partitions. */
+  /**
+   * Whether a failed store may be retried. Once the reading has ended only an outage is waited out, because other
+   * members may be waiting for the partitions.
+   */
   #mayStoreLater (error: unknown): boolean {
     const { over, offsets } = this.#reading
     return !endsReading(error) && (!over.aborted || (isOutage(error) && !offsets.giveUp.aborted))
@@ -269,7 +281,7 @@ export class RetryingWork implements ReadingWork {
     }
   }
 
-  /** Tries a message again in its place, after a while. */
+  /** Pauses the partition, and retries the message in place after its back-off. */
   #waitFor (message: ConsumedMessage, { message: { attempt, firstFailure, ...original }, atMs }: Failure): void {
     const { over } = this.#reading
     this.#failed.set(message, { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) })
@@ -281,7 +293,10 @@ export class RetryingWork implements ReadingWork {
     return mode === 'wait' && !isLast && message.attempt <= maxRetries
   }
 
-  /** Others go on meanwhile. @param messages  that are worked on first after that */
+  /**
+   * Pauses a partition until `reason` resolves, while other partitions continue.
+   * @param messages  the messages to process first when the partition resumes
+   */
   #pause (
     { topic, partition }: AssignedPartition,
     reason: Promise<void>,
@@ -307,7 +322,10 @@ export class RetryingWork implements ReadingWork {
   }
 }
 
-/** Works on the items of each lane in their order, and on several lanes at once. @param work  resolves with false if the rest of the lane is not to be begun */
+/**
+ * Processes the items of each ordering key in order, and several keys concurrently.
+ * @param work  resolves with false to skip the remaining items of that key
+ */
 async function inOrderByKey<T> (
   items: readonly T[],
   orderingKeyOf: (item: T) => string,
@@ -323,7 +341,7 @@ async function inOrderByKey<T> (
   await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, workOn))
 }
 
-/** The same progress cannot be stored later either. */
+/** Whether the error means that this progress can never be stored. */
 const endsReading = (error: unknown): boolean =>
   isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
 

@@ -1,6 +1,6 @@
 /**
- * Which dead letters are settled, that is tried again or dropped. A log has no place to change a message, so a note behind the letters
- * says it, in their own partition and in the transaction that sends them to be tried again:
+ * Tracks which dead letters are settled, meaning redriven or dropped. Records in a log cannot be changed, so a note
+ * that lists the settled offsets is appended to the letters' partition, in the same transaction that redrives them:
  *
  * ```
  *  orders.billing.dlq, partition 0:   17 letter | 18 letter | 20 letter | 21 letter | 23 note "17-18,21"
@@ -8,16 +8,16 @@
  */
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
-/** A note has it, with what became of the letters as its value. */
+/** The header that marks a record as a note. Its value is `redrive` or `drop`. */
 export const noteHeader = 'ringmq-dlq-settled'
 
-/** Offsets, both inclusive. What lies between two settled letters counts as settled if it is no letter. */
+/** An inclusive range of settled offsets. It may span offsets that hold no letter. */
 interface Range {
   readonly first: number
   last: number
 }
 
-/** Writes the note for one partition. Offsets come in ascending order. */
+/** Builds the note for one partition. Offsets must be added in ascending order. */
 export class SettledNote {
   readonly #ranges: Range[] = []
   #isInterrupted = true
@@ -28,7 +28,7 @@ export class SettledNote {
     this.#isInterrupted = false
   }
 
-  /** A letter that stays comes next. */
+  /** Ends the current range, because the next letter stays unsettled. */
   interrupt (): void {
     this.#isInterrupted = true
   }
@@ -39,7 +39,7 @@ export class SettledNote {
 }
 
 export class SettledLetters {
-  /** By partition, in order and apart from each other. */
+  /** The settled ranges of each partition, sorted and disjoint. */
   readonly #ranges = new Map<number, Range[]>()
 
   /** Reads the notes among the messages. */
@@ -72,7 +72,7 @@ export class SettledLetters {
 
 export const isNote = ({ headers }: ConsumedMessage): boolean => Object.hasOwn(headers, noteHeader)
 
-/** A range may lie within another one: between two letters there were some that had been settled before. */
+/** Sorts and merges ranges. One range may contain another if it spans letters that were settled earlier. */
 function merged (ranges: Range[]): Range[] {
   const apart: Range[] = []
   for (const range of ranges.sort((a, b) => a.first - b.first)) {

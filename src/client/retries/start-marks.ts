@@ -1,14 +1,14 @@
 /**
- * Finds messages that end the process, as by running out of memory: nobody is left to count their failures.
+ * Detects messages that crash the process, for example by exhausting its memory. A crashed process cannot count the
+ * failure, so the consumer first records a start mark in the metadata of the committed offset:
  *
  * ```
- *  committed offset 17, with the metadata
- *  starts=1   work began here, once since the last progress; progress commits an offset without metadata
- *  starts=4   three starts were without progress: from now on one message at a time, and before each
- *  working    this very message is worked on. Whoever reads that after an assignment gives it up
+ *  starts=1   processing has started here once since the last progress; progress commits without a mark
+ *  starts=4   three starts made no progress: process one message at a time, and before each one commit
+ *  working    this message is being processed; a consumer that finds this mark dead-letters the message
  * ```
  *
- * A consumer that stops or hands its partitions over commits their offsets without a mark, so that only crashes count.
+ * A consumer that stops or hands over its partitions commits their offsets without a mark, so only crashes count.
  */
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
@@ -29,24 +29,30 @@ const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): Nex
 export class StartMarks {
   readonly #messagesMax: number
   #generation: Generation | undefined
-  /** As they were after the assignment, by partition. */
+  /** The committed offsets at the start of the generation, by partition. */
   #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
   #oneAtATimeCount = 0
-  /** Offsets with a mark of this process, by partition: it lives, so the message did not end it. */
+  /**
+   * The offset that this process last marked in each partition. The process is still alive, so that message did not
+   * crash it.
+   */
   readonly #own = new Map<string, number>()
 
-  /** @param messagesMax  that are worked on before their offsets are committed: one of these ends the process */
+  /** @param messagesMax  the most messages that are processed between commits; the crashing message is among them */
   constructor (messagesMax: number) {
     this.#messagesMax = messagesMax
   }
 
-  /** Messages must be worked on one at a time, each after {@link mark}. */
+  /** Whether messages must be processed one at a time, each after a call of {@link mark}. */
   get isOneAtATime (): boolean {
     return this.#oneAtATimeCount > 0
   }
 
-  /** Notes that work begins. @returns those that must not be worked on again */
+  /**
+   * Commits a start mark for each partition that is processed for the first time in this generation.
+   * @returns the messages that crashed the process, and must not be processed again
+   */
   async begin (
     messages: readonly ConsumedMessage[],
     { generation, member, offsets }: Reading
@@ -68,7 +74,7 @@ export class StartMarks {
       const starts = mark.startsWith(startsPrefix) ? Number(mark.slice(startsPrefix.length)) + 1 || 1 : 1
       const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
       if (isGivenUp) givenUp.add(message)
-      // The mark of a message that is given up stays until the message is stored elsewhere.
+      // A crashing message keeps its mark until it is stored as a dead letter.
       else marks.push(offsets.finished.listedIn(markAt(message, startsPrefix + starts)))
       if (isGivenUp || starts > startsMax) this.#oneAtATimeCount = this.#messagesMax
     }

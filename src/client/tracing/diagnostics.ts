@@ -1,58 +1,61 @@
 /**
- * What the SDK tells of itself, on channels of `node:diagnostics_channel`. While nobody listens to one, nothing is made for it: whoever publishes asks
- * for `hasSubscribers` first.
+ * The events that the SDK publishes on `node:diagnostics_channel`. Publishers check `hasSubscribers` first, so a
+ * channel without subscribers costs no allocation.
  */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { MessageToSend, SentMessage } from '../producer/message-to-send.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
-/** `ringmq:send`: a call that sends messages, until they are stored or have failed. */
+/** The event of `ringmq:send`, which traces a send call until its messages are stored or have failed. */
 export interface SendEvent {
-  /** As they are sent, with the headers that carry a trace. A header that the program sent as a list is a list here too. */
+  /** The messages as they are sent, including trace headers. A header that was given as a list is a list here too. */
   readonly messages: readonly MessageToSend[]
-  /** What the call returned: where the messages are, or the id of one that is delivered later. */
+  /** The call's result: where the messages were stored, or the id of a delayed message. */
   readonly result?: SentMessage | readonly SentMessage[] | { readonly id: string }
   readonly error?: unknown
 }
 
-/** `ringmq:process`: the work of a consumer for a message, or for a portion of messages. */
+/** The event of `ringmq:process`, which traces a consumer's handler for one message or one batch. */
 export interface ProcessEvent {
   readonly group: string
   readonly messages: readonly ConsumedMessage[]
-  /** What the work threw. */
+  /** The error that the handler threw. */
   readonly error?: unknown
 }
 
-/** `ringmq:commit`: a consumer group's offsets are committed, by the consumer or by the program. */
+/** The event of `ringmq:commit`, which traces an automatic or manual offset commit of a consumer group. */
 export interface CommitEvent {
   readonly group: string
-  /** In each partition the offset of the next message to read. In a transaction they count once that is committed. */
+  /** The offset of the next message to read in each partition. In a transaction they take effect when it commits. */
   readonly offsets: readonly NextOffset[]
   readonly error?: unknown
 }
 
-/** `ringmq:message:retry` and `ringmq:message:dead-letter`: a message failed, and is tried again later, or not any more. */
+/**
+ * The event of `ringmq:message:retry` and `ringmq:message:dead-letter`: a message failed, and will be retried or has
+ * become a dead letter.
+ */
 export interface FailureEvent {
   readonly group: string
-  /** As it was first sent. */
+  /** The message as it was originally sent. */
   readonly message: ConsumedMessage
-  /** How often it has failed. */
+  /** The number of failed attempts. */
   readonly attempts: number
-  /** What the work threw. */
+  /** The error that the handler threw. */
   readonly error: unknown
-  /** When it is tried again; null for a dead letter. */
+  /** The time of the next attempt, or null for a dead letter. */
   readonly due: Date | null
 }
 
-/** `ringmq:connection:open` and `ringmq:connection:close`. */
+/** The event of `ringmq:connection:open` and `ringmq:connection:close`. */
 export interface ConnectionEvent {
-  /** `HOST:PORT` of the broker. */
+  /** The broker's address as `HOST:PORT`. */
   readonly address: string
   /** Why the connection ended or could not be opened; undefined if the client closed it. */
   readonly error?: Error | undefined
 }
 
-/** `ringmq:request:retry`: a request to a broker failed, and is sent again. */
+/** The event of `ringmq:request:retry`: a request to a broker failed and will be retried. */
 export interface RequestRetryEvent {
   readonly error: unknown
 }

@@ -1,7 +1,9 @@
 /**
- * Makes OpenTelemetry spans as its conventions for messaging and Kafka say, and carries traces in the headers of messages.
+ * Creates OpenTelemetry spans that follow the semantic conventions for messaging and Kafka, and propagates trace
+ * context in message headers.
  *
- * An SDK registers itself where all copies of `@opentelemetry/api` find it. Until then the package is not loaded, and nobody needs to have it.
+ * An OpenTelemetry SDK registers itself in a global that all copies of `@opentelemetry/api` share. That package is
+ * loaded only after such a registration, so it is an optional dependency.
  */
 import type * as Api from '@opentelemetry/api'
 import type { HostPort } from '../../base/address.ts'
@@ -15,7 +17,9 @@ import type { SentMessage } from '../producer/message-to-send.ts'
 /** The client that a span belongs to. */
 export interface SpanClient {
   readonly clientId: string
-  /** The first broker that the program has named. A span starts before its leader is known, and may involve several. */
+  /**
+   * The first bootstrap broker. A span starts before the partition leader is known, and may involve several leaders.
+   */
   readonly address: HostPort
 }
 
@@ -23,7 +27,7 @@ type Headers = NonNullable<RawMessage['headers']>
 type Operation = keyof typeof operationTypes
 
 const operationTypes = { send: 'send', process: 'process', commit: 'settle' } as const
-/** An SDK keeps no more by default. */
+/** OpenTelemetry SDKs keep at most this many links per span by default. */
 const linksMax = 128
 
 const registry = globalThis as { readonly [name: symbol]: { readonly trace?: object } | undefined }
@@ -31,7 +35,10 @@ const registered = Symbol.for('opentelemetry.js.api.1')
 let api: typeof Api | undefined
 let isMissing = false
 
-/** Whether an SDK is there. It is asked for each message, and costs about as much as a small object. */
+/**
+ * Whether an OpenTelemetry SDK is registered. This runs for every message, and costs about as much as allocating a
+ * small object.
+ */
 export const hasTracer = (): boolean =>
   registry[registered]?.trace !== undefined && !isMissing && (api !== undefined || load())
 
@@ -46,8 +53,9 @@ function load (): boolean {
 }
 
 /**
- * Sends messages with headers that carry the trace on. A message that has such headers keeps them, unless it was consumed and is now passed on by work
- * that has a span: then this span comes in between.
+ * Sends messages in a span, and injects the span's context into their headers. A message that already has trace headers
+ * keeps them, unless it is a consumed message that is forwarded within an active span. In that case the send span
+ * replaces them.
  */
 export async function sendInSpan<M extends RawMessage, R> (
   client: SpanClient,
@@ -60,7 +68,7 @@ export async function sendInSpan<M extends RawMessage, R> (
   const isWithin = trace.getSpan(active) !== undefined
   const given = isWithin ? messages.map(message => 'offset' in message ? withoutTrace(message) : message) : messages
   const origins = given.map(({ headers }) => originOf(headers))
-  // Whoever reads the messages continues this span, or those that they had already.
+  // The kind is PRODUCER if consumers will continue this span, and CLIENT if all messages already carry a context.
   const kind = origins.includes(undefined) || given.length === 0 ? SpanKind.PRODUCER : SpanKind.CLIENT
   const [origin] = origins
   const parent = isWithin || given.length !== 1 || origin === undefined ? active : trace.setSpanContext(active, origin)
@@ -79,14 +87,17 @@ export async function sendInSpan<M extends RawMessage, R> (
   })
 }
 
-/** Runs what goes on for long, as a consumer does: the span that was active when it began has nothing to do with what comes. */
+/** Runs a long-lived task, such as a consumer, outside the active span, which is unrelated to the task's later work. */
 export function runOutsideSpans<R> (run: () => R): R {
   if (!hasTracer()) return run()
   const { context, trace } = api!
   return context.with(trace.deleteSpan(context.active()), run)
 }
 
-/** Does work whose span continues that of the message, or is linked to those of a portion's messages. */
+/**
+ * Runs a handler in a span. The span is a child of the message's span, or for a batch is linked to those of its
+ * messages.
+ */
 export async function processInSpan<R> (
   client: SpanClient | undefined,
   group: string,
@@ -102,7 +113,10 @@ export async function processInSpan<R> (
   return await untilDone(span, async () => await context.with(trace.setSpan(parent, span), work))
 }
 
-/** Has a span only within another one: by itself a consumer commits several times a second, which would be as many traces. */
+/**
+ * Commits offsets, with a span only if another span is active. A consumer commits several times a second, and each
+ * commit would otherwise start its own trace.
+ */
 export async function commitInSpan (
   client: SpanClient | undefined,
   group: string,
@@ -189,7 +203,7 @@ async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R>
   }
 }
 
-/** Kafka's headers are bytes. Of a repeated header the last value counts. */
+/** Reads trace headers as text. Kafka's header values are bytes, and for a repeated header the last value counts. */
 const getter: Api.TextMapGetter<Headers> = {
   keys: Object.keys,
   get: (headers, name) => {
@@ -200,7 +214,7 @@ const getter: Api.TextMapGetter<Headers> = {
 
 const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context =>
   api!.propagation.extract(outer, headers, getter)
-/** The span in which a message was sent; undefined: its headers name none. */
+/** Returns the context of the span in which a message was sent, or undefined if its headers carry none. */
 const originOf = (headers: Headers | undefined): Api.SpanContext | undefined =>
   headers === undefined ? undefined : api!.trace.getSpanContext(contextOf(headers))
 
@@ -212,7 +226,7 @@ function withoutTrace<M extends RawMessage> (message: M): M {
   }
 }
 
-/** One link to each span, with the place of its first message. */
+/** Returns one link per distinct span, with the partition and offset of that span's first message. */
 function linksTo (
   origins: Iterable<Api.SpanContext | undefined>,
   places: ReadonlyArray<Partial<SentMessage>> = []

@@ -1,11 +1,14 @@
-/** Tells of what the SDK does: on diagnostics channels, and as OpenTelemetry spans. While nobody wants to know, work runs as it is. */
+/**
+ * Traces the SDK's operations on diagnostics channels and as OpenTelemetry spans. If there is neither a subscriber nor
+ * a tracer, operations run directly.
+ */
 import type { RawMessage } from '../arguments.ts'
 import { committing, processing, sending } from './diagnostics.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 import type { MessageToSend } from '../producer/message-to-send.ts'
 import { commitInSpan, hasTracer, processInSpan, sendInSpan, type SpanClient } from './spans.ts'
 
-/** Whether somebody wants to know of messages that are sent: then {@link traceSend} sends them. */
+/** Whether sends are being traced, and so must go through {@link traceSend}. */
 export const tracesSends = (): boolean => sending.hasSubscribers || hasTracer()
 
 /** Sends messages, with headers that carry the trace if there is one. */
@@ -20,10 +23,13 @@ export async function traceSend<M extends RawMessage, R> (
   return hasTracer() ? await sendInSpan(client, messages, isBatch, tell) : await tell(messages)
 }
 
-/** Its arguments are a message or a portion, and maybe more. */
+/** A handler whose first argument is a message or a batch. */
 type AnyWork = (given: never, context: never) => unknown
 
-/** The work of a consumer, for a message or a portion of them. It is called for each, so nothing is made while nobody wants to know. */
+/**
+ * Wraps a consumer's handler with tracing. The wrapper runs for every message or batch, so it allocates nothing while
+ * tracing is off.
+ */
 export function traced<Work extends AnyWork> (group: string, work: Work, client?: SpanClient): Work {
   const run: AnyWork = (given: ConsumedMessage | readonly ConsumedMessage[], context: unknown) => {
     if (!processing.hasSubscribers && !hasTracer()) return work(given as never, context as never)

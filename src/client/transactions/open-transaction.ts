@@ -1,4 +1,4 @@
-/** What the work of a transaction sends: in batches for each partition, in order, until the first failure. */
+/** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
 import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
@@ -36,21 +36,21 @@ export class OpenTransaction implements Transaction {
   readonly #router: TopicRouter
   readonly #session: TransactionSession
   readonly #identity: TransactionIdentity
-  /** Of each batch: its first offset. */
+  /** The accumulators of the partitions. The result of each batch is its base offset. */
   readonly #accumulators = new Accumulators<BatchBuilder, number>()
   readonly #joins: SerialAccumulator<JoiningPartition[], void>
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
   readonly #open = new Set<Promise<unknown>>()
-  /** By topic: whether its messages can be delayed by headers. */
+  /** For each topic, whether it supports delay headers. */
   readonly #takesDelays = new Map<string, Promise<boolean>>()
   #isBegun = false
-  /** A message that is stored for certain. */
+  /** One acknowledged message of the transaction, which {@link isCommitted} reads back. */
   #stored: SentMessage | undefined
-  /** Sequence numbers are used up, and nobody knows which. */
+  /** Whether a batch failed with an unknown outcome, so that its sequence numbers may or may not be used. */
   #hasLostBatch = false
   #failure: { readonly error: unknown } | undefined
-  /** It is being committed, or it is committed. */
+  /** Whether the commit has begun. */
   #isOver = false
 
   constructor (
@@ -83,29 +83,32 @@ export class OpenTransaction implements Transaction {
     )
   }
 
-  /** Brokers may know of it. */
+  /** Whether the brokers may know of this transaction. */
   get isBegun (): boolean {
     return this.#isBegun
   }
 
-  /** A batch may still arrive, or have arrived unnoticed. */
+  /** Whether a batch may still arrive at a broker, or may have been stored without an acknowledgement. */
   get hasLostBatches (): boolean {
     return this.#hasLostBatch || this.#open.size > 0
   }
 
-  /** Whatever is still to be sent fails like this. */
+  /** Fails the transaction. Everything that has not been sent yet fails with the first such error. */
   fail (error: unknown): void {
     this.#failure ??= { error }
   }
 
-  /** Resolves when all is stored that was sent until then. @throws what failed first */
+  /** Resolves when everything sent so far is stored. @throws the first error of the transaction */
   async settle (): Promise<void> {
     while (this.#open.size > 0) await Promise.allSettled(this.#open)
     if (this.#failure !== undefined) throw this.#failure.error
     this.#isOver = true
   }
 
-  /** Looks whether consumers get what was sent, once the transaction has ended. Undefined: nobody can tell. */
+  /**
+   * Determines the outcome of an ended transaction by checking whether a read-committed fetch returns one of its
+   * messages. It returns undefined if the outcome cannot be determined.
+   */
   async isCommitted (): Promise<boolean | undefined> {
     if (this.#stored === undefined) return undefined
     const { topic, partition, offset } = this.#stored
@@ -167,7 +170,7 @@ export class OpenTransaction implements Transaction {
     })
   }
 
-  /** Runs a part of the transaction. Its failure is that of the whole, also if nobody waits for the part itself. */
+  /** Runs one operation of the transaction. Its failure fails the whole transaction, even if it is not awaited. */
   #track<T> (run: () => Promise<T>): Promise<T> {
     if (this.#isOver) {
       return Promise.reject(
@@ -193,7 +196,7 @@ export class OpenTransaction implements Transaction {
     }
     return new SerialAccumulator(() => new BatchBuilder(Math.min(bytesMax, this.#settings.batchBytes)), async batch => {
       await joined
-      // What comes behind a lost batch would be out of order.
+      // A batch that follows a failed one would be out of order.
       if (this.#failure !== undefined) throw this.#failure.error
       return await this.#store(topic, partition, batch)
     })

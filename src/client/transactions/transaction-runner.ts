@@ -1,4 +1,4 @@
-/** Runs the transactions of one transactional id, of which only one at a time can be open: work, then commit or abort. */
+/** Runs the transactions of one transactional id one at a time: first the callback, then the commit or abort. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { systemClock } from '../../base/clock.ts'
 import type { Admission } from '../admission.ts'
@@ -18,12 +18,18 @@ import {
 
 type Work<T> = (transaction: OpenTransaction) => T | Promise<T>
 
-/** A transaction's turn. Its caller may be told of a failure before the last request to the coordinator has ended. */
+/**
+ * A transaction's turn in the queue. The caller may get an error before the last request to the coordinator has
+ * completed.
+ */
 interface Turn {
   lastRequest?: Promise<unknown>
 }
 
-/** A caller that has given up, or whose broker is away, waits this long for the abort. Then it goes on without it. */
+/**
+ * How long a caller waits for the abort after cancelling or losing its connection. After that the abort continues in
+ * the background.
+ */
 const abortWaitMs = 1000
 
 export class TransactionRunner {
@@ -32,9 +38,9 @@ export class TransactionRunner {
   readonly #settings: BatchSettings
   readonly #session: TransactionSession
   readonly #transactionMs: number
-  /** Resolves when all transactions have ended that were asked for so far. */
+  /** Resolves when all transactions that are queued so far have ended. */
   #last: Promise<void> = Promise.resolve()
-  /** Tells the work of a transaction from other callers. */
+  /** Detects calls from within a transaction's callback, which would deadlock. */
   readonly #working = new AsyncLocalStorage<{ isOpen: boolean }>()
 
   constructor (router: TopicRouter, admission: Admission, options: TransactionSessionOptions, settings: BatchSettings) {
@@ -47,7 +53,7 @@ export class TransactionRunner {
 
   /**
    * See `Producer.transaction`.
-   * @param isPart  of a call that is under way: it is finished also when the client is being closed
+   * @param isPart  whether this is a step of a call in flight, which may finish even while the client is closing
    */
   async run<T> (work: Work<T>, signal: AbortSignal | undefined, isPart = false): Promise<T> {
     if (this.#working.getStore()?.isOpen === true) {
@@ -86,9 +92,9 @@ export class TransactionRunner {
         )
       )
     }, this.#transactionMs)
-    // After the timeout of a `close` the transaction cannot be committed, and its timer must not keep the process alive.
+    // After `close` has timed out the transaction cannot commit, and its timer must not keep the process alive.
     const { closed } = this.#router.cluster
-    // AbortSignal.any would keep each transaction's signal alive for as long as a listener of the work is on it.
+    // AbortSignal.any would keep each transaction's signal alive for as long as the callback has a listener on it.
     const causes = signal === undefined ? [closed] : [closed, signal]
     const abandon = (): void => deadline.abort(causes.find(({ aborted }) => aborted)!.reason)
     if (causes.some(({ aborted }) => aborted)) abandon()
@@ -108,7 +114,8 @@ export class TransactionRunner {
       return result
     } catch (error) {
       transaction.fail(error)
-      // The work can throw OUTCOME_UNKNOWN too, from another call. Only the commit's own rules out an abort.
+      // The callback can also throw OUTCOME_UNKNOWN, from another call. Only an unknown outcome of the commit itself
+      // rules out an abort.
       if (!transaction.isBegun || (isCommitting && isUnknown(error))) throw error
       const aborting = turn.lastRequest = session.abort(identity, error, transaction.hasLostBatches)
       const isUrgent = error instanceof ConnectionError || (signal?.aborted === true && error === signal.reason)
@@ -124,7 +131,8 @@ export class TransactionRunner {
     try {
       await this.#session.commit(identity)
     } catch (error) {
-      // Another producer ended it, unless it was committed just before.
+      // This producer was fenced after an uncertain attempt, so the transaction is aborted unless that attempt
+      // committed it.
       if (!isUnknown(error) || !isEpochError(error.cause)) throw error
       const isCommitted = await transaction.isCommitted().catch(() => undefined)
       if (isCommitted !== true) throw isCommitted === undefined ? error : error.cause

@@ -1,14 +1,15 @@
 /**
- * What a transactional producer asks coordinators: its identity, who takes part, offsets, and the end. The ways of both versions of transactions are
- * told apart here.
+ * The requests of a transactional producer to its coordinators: obtaining an identity (producer id and epoch), adding
+ * partitions, committing offsets and ending the transaction. This class hides the differences between the two versions
+ * of the transaction protocol.
  *
  * ```
- *              version 1                                                   version 2
- *  begin       nothing                                                     nothing
- *  partition   AddPartitionsToTxn, then Produce                            Produce 12
- *  offsets     AddOffsetsToTxn, then TxnOffsetCommit                       TxnOffsetCommit 5
- *  end         EndTxn; the identity stays                                  EndTxn 5 gives the identity of the next transaction
- *  in doubt    InitProducerId with the identity: the next epoch, or word that another producer has taken over
+ *              version 1                               version 2
+ *  begin       nothing                                 nothing
+ *  partition   AddPartitionsToTxn, then Produce        Produce 12
+ *  offsets     AddOffsetsToTxn, then TxnOffsetCommit   TxnOffsetCommit 5
+ *  end         EndTxn; the identity stays              EndTxn 5 returns the identity of the next transaction
+ *  in doubt    InitProducerId with the identity returns the next epoch, or reports that the producer is fenced
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
@@ -35,31 +36,34 @@ import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
   readonly version: 1 | 2
-  /** By `TOPIC/PARTITION`. */
+  /** The sequence numbers of each partition, keyed by `TOPIC/PARTITION`. */
   readonly sequences: Map<string, ProducerSequence>
 }
 
-/** Who stores offsets: a member of the group, or somebody else. */
+/** The group whose offsets are committed, and the member's identity if the caller is a member. */
 export interface OffsetsOwner {
   readonly group: string
   readonly memberId?: string | undefined
   readonly generation?: number | undefined
   readonly instanceId?: string | undefined
-  /** The topics that a consumer of this SDK has read. */
+  /** The ids of the topics that were read, if the caller is a consumer of this SDK. */
   readonly topicIds?: TopicIds | undefined
 }
 
 export interface TransactionSessionOptions {
   readonly transactionalId: string
-  /** After that the coordinator aborts an open transaction. */
+  /** The time after which the coordinator aborts an open transaction. */
   readonly transactionMs: number
 }
 
-/** A new cluster raises its feature level a moment after its brokers are ready. One that is being upgraded can take days. */
+/**
+ * The longest wait for the feature level that enables transactions. A new cluster reaches it a moment after its brokers
+ * are ready, but an upgrade can take days.
+ */
 const levelWaitMsMax = 10_000
 /**
- * Coordinators forget an id that is unused for a week, or earlier when they need the room. After a pause this long the
- * identity is renewed before the work begins, which also finds out whether another producer has taken the id over.
+ * Coordinators forget an id that is unused for a week, or earlier when they reach their capacity. After this much idle
+ * time the identity is renewed before the callback starts, which also detects whether the producer was fenced.
  */
 const idleMsMax = 10_000
 const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
@@ -68,9 +72,12 @@ const requestVersions = {
   1: { produce: 9, storeOffsets: 3, end: 3 },
   2: { produce: 12, storeOffsets: 5, end: 5 }
 } as const
-/** Another producer has taken over, or the coordinator has aborted the transaction because its time was up. */
+/**
+ * The errors which mean that another producer has taken over, or that the coordinator aborted the transaction on
+ * timeout.
+ */
 const epochErrors: ReadonlySet<string> = new Set(['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH'])
-/** What else brokers say when the transaction cannot go on, and the next one can. */
+/** The errors which mean that this transaction cannot continue, although the next one may succeed. */
 const lostErrors: ReadonlySet<string> = new Set([
   ...epochErrors,
   'TRANSACTION_ABORTABLE',
@@ -80,10 +87,10 @@ const lostErrors: ReadonlySet<string> = new Set([
   'UNKNOWN_PRODUCER_ID'
 ])
 
-/** From brokers without transactions. */
+/** The errors that brokers without transactions return. */
 const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'])
 
-/** Nobody is told that of a transaction that is committed. */
+/** The errors that are never returned for a committed transaction. */
 const undecidedErrors: ReadonlySet<string> = new Set(['TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE'])
 
 const isOneOf = (codes: ReadonlySet<string>, error: unknown): boolean =>
@@ -96,9 +103,12 @@ export class TransactionSession {
   readonly #options: TransactionSessionOptions
   readonly #coordinator: Coordinator
   #identity: TransactionIdentity | undefined
-  /** What the last transaction left behind is not known: the next one needs another epoch. */
+  /** Whether the next transaction needs a new epoch, because the state that the last one left behind is unknown. */
   #needsNewEpoch = false
-  /** When the coordinator last confirmed the identity, by the wall clock, which goes on while the machine sleeps. */
+  /**
+   * When the coordinator last confirmed the identity. It uses the wall clock, which keeps running while the machine
+   * sleeps.
+   */
   #confirmedAtMs = 0
   #fenced: RingMQError | undefined
 
@@ -112,7 +122,7 @@ export class TransactionSession {
     return this.#options.transactionalId
   }
 
-  /** The identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */
+  /** Returns the identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */
   async identity (): Promise<TransactionIdentity> {
     if (this.#fenced !== undefined) throw this.#fenced
     if (systemClock.wallMs() - this.#confirmedAtMs > idleMsMax) this.#needsNewEpoch = true
@@ -163,7 +173,10 @@ export class TransactionSession {
     })
   }
 
-  /** Whether a broker can work at the level of transactions. The present level says nothing: it may have risen since the refusal. */
+  /**
+   * Whether a broker supports the feature level of transactions. The cluster's current level proves nothing, because it
+   * may have risen since the rejection.
+   */
   async #supportsTransactions (): Promise<boolean> {
     try {
       const { supportedFeatures } = await (await this.#cluster.any()).request(apiVersions, 3, software)
@@ -171,7 +184,7 @@ export class TransactionSession {
         name === levelFeature && maxVersion >= transactionsTopic.level
       )
     } catch {
-      return false // the refusal tells more than this failure
+      return false // the original rejection is more informative than this error
     }
   }
 
@@ -206,7 +219,7 @@ export class TransactionSession {
     return error
   }
 
-  /** Makes partitions take part, which version 1 needs. */
+  /** Adds partitions to the transaction, which version 1 requires before the first write. */
   async join (
     { producerId, epoch: producerEpoch }: TransactionIdentity,
     partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }>
@@ -223,12 +236,12 @@ export class TransactionSession {
       const codes = response.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
         code => code !== ErrorCode.NONE
       )
-      // If one cannot take part the others are not asked.
+      // If one partition fails, the others report OPERATION_NOT_ATTEMPTED, so look for the real error.
       check(codes.find(code => code !== ErrorCode.OPERATION_NOT_ATTEMPTED) ?? ErrorCode.NONE)
     })
   }
 
-  /** Stores offsets that count once the transaction is committed. */
+  /** Sends offsets that take effect when the transaction commits. */
   async storeOffsets (
     identity: TransactionIdentity,
     { group: groupId, memberId = '', generation = -1, instanceId, topicIds }: OffsetsOwner,
@@ -261,7 +274,8 @@ export class TransactionSession {
       const codes = response.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode)
       if (topicIds !== undefined) await this.#checkInput(connection, offsets, topicIds)
       else if (codes.includes(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) {
-        // Brokers also say this where they mean "ask again": only the metadata tell whether something is missing.
+        // Brokers also use this code for transient conditions, so only the metadata shows whether a partition is
+        // missing.
         unknownSinceMs ??= systemClock.monotonicMs()
         await this.#checkPartitions(offsets, systemClock.monotonicMs() - unknownSinceMs < unknownMsMax)
       }
@@ -269,7 +283,10 @@ export class TransactionSession {
     })
   }
 
-  /** @param mayBeNew  what is missing may have been made a moment ago */
+  /**
+   * Throws if a topic or partition does not exist.
+   * @param mayBeNew  whether it may have been created a moment ago, which makes the error retriable
+   */
   async #checkPartitions (offsets: readonly NextOffset[], mayBeNew: boolean): Promise<void> {
     const counts = new Map(
       (await this.#cluster.existingTopics(topicsOf(offsets))).map(({ name, partitions }) => [name, partitions.length])
@@ -285,8 +302,9 @@ export class TransactionSession {
   }
 
   /**
-   * The request has only names. If they still mean the same topics to the broker that has answered it, they did so then.
-   * To leave the offsets out is not enough: only with them does the group refuse the results of a member that has lost its partitions.
+   * Checks that no input topic was deleted or recreated, since TxnOffsetCommit carries only names. If the broker that
+   * handled the request still has the same ids afterwards, it had them during the request too. Omitting the offsets
+   * instead would not be safe: only through them does the group fence a member that has lost its partitions.
    */
   async #checkInput (connection: Connection, offsets: readonly NextOffset[], topicIds: TopicIds): Promise<void> {
     const names = topicsOf(offsets)
@@ -296,8 +314,9 @@ export class TransactionSession {
   }
 
   /**
-   * Resolves when the transaction is committed for certain.
-   * @throws RingMQError  OUTCOME_UNKNOWN: it may be committed; if the cause {@link isEpochError}, it has ended one way or the other. Anything else: it is not
+   * Resolves when the transaction is definitely committed.
+   * @throws RingMQError  OUTCOME_UNKNOWN if it may be committed. If the cause satisfies {@link isEpochError}, it has
+   *   ended one way or the other. After any other error it is not committed
    */
   async commit (identity: TransactionIdentity): Promise<void> {
     const uncertainAttempts = { count: 0 }
@@ -317,21 +336,22 @@ export class TransactionSession {
   }
 
   /**
-   * Aborts what was begun. If the coordinator cannot be told now, the next transaction tells it, or its time-out ends this one.
+   * Aborts the transaction. If the coordinator is unreachable, the start of the next transaction or the timeout aborts
+   * it.
    *
-   * @param failure        why
-   * @param hasLostBatches  some may be under way, or of an unknown fate
-   * @returns what to tell the program
+   * @param failure         the error that caused the abort
+   * @param hasLostBatches  whether batches may still be in flight or have an unknown outcome
+   * @returns the error to report to the program
    */
   async abort (identity: TransactionIdentity, failure: unknown, hasLostBatches: boolean): Promise<unknown> {
     const isLost = isOneOf(lostErrors, failure)
-    // From version 2 on the next transaction has an epoch of its own, so what comes late is refused.
+    // In version 2 each transaction has its own epoch, so late batches are rejected anyway.
     if (identity.version === 1 && (isLost || hasLostBatches)) this.#needsNewEpoch = true
     try {
       await this.#end(identity, false)
     } catch (error) {
       this.#needsNewEpoch = true
-      // Only the answer to a new identity tells a producer that was replaced from one whose transaction took too long.
+      // Only the response to InitProducerId distinguishes a fenced producer from one whose transaction timed out.
       if (isEpochError(error)) await this.#renew().catch(() => {})
     }
     if (!isLost) return failure
@@ -344,7 +364,7 @@ export class TransactionSession {
     return this.#fenced ?? new RingMQError('TRANSACTION_ABORTED', message, { canRetry: true, cause: failure })
   }
 
-  /** @param uncertainAttempts  counts attempts that may have done it although they failed */
+  /** @param uncertainAttempts  counts the attempts that may have ended the transaction although they failed */
   async #end (identity: TransactionIdentity, committed: boolean, uncertainAttempts = { count: 0 }): Promise<void> {
     const { producerId, epoch: producerEpoch, version } = identity
     const { transactionalId } = this.#options
@@ -356,7 +376,7 @@ export class TransactionSession {
         producerEpoch,
         committed
       })
-      // A final refusal says that this attempt did nothing.
+      // A non-retriable error means that this attempt had no effect.
       if (reply.errorCode !== ErrorCode.NONE && !isRetriable(reply.errorCode)) uncertainAttempts.count--
       check(reply.errorCode)
       return reply

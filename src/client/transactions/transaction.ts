@@ -1,16 +1,19 @@
-/** What the work of a transaction is given. */
+/** The public types that a transaction's callback uses. */
 import type { Bytes, HeaderValue } from '../arguments.ts'
 import type { MessageToSend, SentMessage } from '../producer/message-to-send.ts'
 
-/** Where a consumer group goes on in a partition. */
+/** An offset to commit for a consumer group. */
 export interface OffsetToCommit {
   readonly topic: string
   readonly partition: number
-  /** The offset of the first message that is still to be read: one above that of the last one. */
+  /** The offset of the next message to read, which is the last processed offset plus 1. */
   readonly offset: number | bigint
 }
 
-/** A consumer of a group that reads what a transaction works on. With `memberId` and `generation` offsets are refused if it has lost its partitions. */
+/**
+ * The group member that read a transaction's input. If `memberId` and `generation` are given, the offsets are rejected
+ * once the member has lost its partitions.
+ */
 export interface GroupMemberName {
   readonly group: string
   readonly memberId?: string | undefined
@@ -19,18 +22,19 @@ export interface GroupMemberName {
   readonly instanceId?: string | undefined
 }
 
-/** An open transaction. What fails in it lets the whole of it fail, also if the work goes on. */
+/** An open transaction. If any operation in it fails, the whole transaction fails, even if the callback continues. */
 export interface Transaction<Key = Bytes, Value = Bytes> {
-  /** Aborted when the transaction can no longer be committed, as its time is up: for work that takes long. */
+  /** Aborted when the transaction can no longer commit, for example after its timeout. Use it to cancel long work. */
   readonly signal: AbortSignal
   /**
-   * Sends a message to any topic. Waiting for the answer is not necessary: the commit waits for it.
+   * Sends a message to any topic. You need not await the result, because the commit waits for it.
    *
    * @example tx.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
   send(message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage>
   /**
-   * Commits offsets of a consumer group with the transaction, so that what was read counts as read exactly if its results are sent.
+   * Commits a consumer group's offsets as part of the transaction, so that the input counts as consumed if and only if
+   * the output is committed.
    *
    * @example await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset: message.offset + 1 }])
    */

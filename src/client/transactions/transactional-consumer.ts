@@ -1,4 +1,4 @@
-/** Reads topics as a member of a group, and commits results and offsets together: the work for each message counts once. */
+/** The public API of the consumer that commits its output and its offsets in one transaction. */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { Assignment } from '../consumer/consumer-loop.ts'
@@ -17,19 +17,23 @@ import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { TransactionalWorker } from './transactional-work.ts'
 
-/** A member hears of a rebalance with its next heartbeat, and may begin a transaction until then. */
+/**
+ * The default rebalance timeout exceeds the transaction timeout by at least this margin. A member learns of a rebalance
+ * only with its next heartbeat, and may begin a transaction until then.
+ */
 const rebalanceMarginMs = 10_000
 
 /**
- * Reads topics together with the others of its group, and sends results in the same transaction: each message counts once.
+ * Reads topics as a member of a consumer group, and commits output messages and offsets in one transaction. So each
+ * input message takes effect exactly once.
  *
- * Every failure is a `RingMQError`, but what the work throws.
+ * Every failure is a `RingMQError`, except for errors that the handler throws.
  */
 export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
   readonly #deserializer: Deserializer<Key, Value>
   readonly #transactionMs: number
 
-  /** Programs get theirs from `client.transactionalConsumer()`. @internal */
+  /** Get an instance from `client.transactionalConsumer()`. @internal */
   constructor (options: TransactionalConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const { group, transactionalId, timeout } = options ?? {}
     const transactionMs = transactionMsOf({ transactionalId: transactionalId ?? String(group), timeout })
@@ -41,9 +45,10 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
   }
 
   /**
-   * Has messages worked on until the signal, or until the client or this consumer is closed; then the work under way is finished. What the work
-   * sends with its transaction, and the offsets of its messages, are committed together. If anything fails both are aborted, and the same messages
-   * come again. After a timeout of the transaction they come in smaller portions.
+   * Calls the handler with batches of messages until the signal is aborted, or the client or this consumer is closed. A
+   * running handler is allowed to finish. The messages that the handler sends through its transaction are committed
+   * together with the batch's offsets. If anything fails, both are aborted and the same messages are redelivered. After
+   * a transaction timeout they arrive in smaller batches.
    *
    * @example
    * await consumer.run(async (messages, tx) => {
@@ -65,7 +70,8 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
         transactionMs
       })
       const onAssigned = async (assignment: Assignment): Promise<void> => {
-        // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
+        // An empty transaction aborts any that a previous process with this id left open, which would block fetching
+        // the group's offsets.
         await transactions.run(() => {}, undefined)
         await this.options.onAssigned?.(assignment)
       }

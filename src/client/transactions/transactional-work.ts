@@ -1,4 +1,4 @@
-/** Gives each portion to a handler together with a transaction, which also commits the portion's offsets. */
+/** Passes each batch to a handler together with a transaction, which also commits the batch's offsets. */
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
@@ -9,7 +9,7 @@ import type { BatchSize } from '../consumer/batch-size.ts'
 import type { Transaction } from './transaction.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
-/** The work of `transactionalConsumer.run`: the transaction is committed when it resolves. */
+/** The handler of `transactionalConsumer.run`. The transaction is committed when the handler resolves. */
 export type TransactionalWorker<Key = Buffer, Value = Buffer> = (
   messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
   transaction: Transaction,
@@ -48,7 +48,7 @@ export class TransactionalWork implements ReadingWork {
       // After a blocked event loop, the brokers' timeout can come before the timer of this process.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
       if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
-      // The time may have gone by in waiting for brokers.
+      // A timeout uses up no retry, because the time may have been spent waiting for brokers.
       throw isLate ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
