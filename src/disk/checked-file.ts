@@ -1,6 +1,6 @@
 /**
- * Small files that are replaced as a whole: after any crash either the old or the new content is there, and a damaged one is
- * noticed.
+ * Small files that are replaced atomically. After any crash a file has either its old or its new content, and a
+ * checksum detects damage.
  *
  * ```
  * 0 magic 'RMQf' | 4 format version u32 | 8 length u32 | 12 crc32c of the content u32 | 16 content
@@ -13,7 +13,7 @@ import { dirname } from 'node:path'
 const magic = 0x524d5166
 const headerBytes = 16
 
-/** `DiskFile.read` as a promise: for what is off the hot path. */
+/** `DiskFile.read` as a promise, for use off the hot path. */
 export function readAt (file: DiskFile, into: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     file.read(into, position, (error, bytes) => error === undefined ? resolve(bytes) : reject(error))
@@ -34,7 +34,10 @@ export function syncFile (file: DiskFile): Promise<void> {
   })
 }
 
-/** Returns a whole file's bytes; undefined if it is missing. `bytesMin`: how much to ask for where the size says less. */
+/**
+ * Returns a file's bytes, or undefined if it is missing. It tries to read `bytesMin` bytes even if the reported size is
+ * smaller.
+ */
 export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promise<Uint8Array<ArrayBuffer> | undefined> {
   let file
   try {
@@ -51,7 +54,7 @@ export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promis
   }
 }
 
-/** Replaces `path` by a file of these bytes: written and synced beside it, renamed over it, folder synced. */
+/** Replaces a file atomically: writes and syncs a temporary file, renames it over `path`, and syncs the folder. */
 export async function replaceWhole (disk: Disk, path: string, parts: readonly Uint8Array[]): Promise<void> {
   const fresh = `${path}.new`
   await disk.remove(fresh)
@@ -59,7 +62,7 @@ export async function replaceWhole (disk: Disk, path: string, parts: readonly Ui
   try {
     await writeAt(file, parts, 0, true)
   } catch (error) {
-    // On a full disk it would take the last of the room.
+    // On a full disk the partial file would use up the last free space.
     await disk.remove(fresh).catch(() => {})
     throw error
   } finally {
@@ -69,7 +72,7 @@ export async function replaceWhole (disk: Disk, path: string, parts: readonly Ui
   await disk.syncFolder(dirname(path))
 }
 
-/** Replaces a checked file, durably. `version` is that of the content's format. */
+/** Replaces a checked file durably. `version` is the format version of the content. */
 export async function writeChecked (disk: Disk, path: string, version: number, content: Uint8Array): Promise<void> {
   const header = new Uint8Array(headerBytes)
   const view = new DataView(header.buffer)
@@ -80,7 +83,7 @@ export async function writeChecked (disk: Disk, path: string, version: number, c
   await replaceWhole(disk, path, content.length === 0 ? [header] : [header, content])
 }
 
-/** Returns a checked file's content; undefined if it is missing, damaged, or of a format younger than `versionMax`. */
+/** Returns a checked file's content, or undefined if it is missing, damaged, or has a version above `versionMax`. */
 export async function readChecked (
   disk: Disk,
   path: string,

@@ -1,12 +1,12 @@
 /**
- * The broker's data folder as a whole: whose it is, that nobody else uses it, and what the last stop was like.
+ * The broker's data folder: its identity, its lock against other processes, and whether the last shutdown was clean.
  *
  * ```
- * data_dir/lock              socket of the process that holds it
- * data_dir/meta/identity     cluster id, directory UUID, node and member, who founded the cluster: a checked file of MessagePack
+ * data_dir/lock              socket of the process that holds the folder
+ * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
  * data_dir/meta/hard-state   Raft terms and votes
- * data_dir/meta/reserve      space given up when the disk is full
+ * data_dir/meta/reserve      space that is released when the disk is full
  * data_dir/topics/<topic id>-<partition>/
  * ```
  */
@@ -23,40 +23,43 @@ import { endRemovals } from './folder-removal.ts'
 
 const formatVersion = 1
 /**
- * Of an identity that has founders. A program that knows only version 1 would run a member of a cluster as a broker alone, so
- * it must not be able to read it; that of a broker alone stays as it was.
+ * The format version of an identity with founders. A release that knows only version 1 would run a cluster member as a
+ * standalone broker, so it must be unable to read the file. A standalone broker still writes version 1.
  */
 const clusterFormatVersion = 2
 const reserveBytes = 16 << 20
-/** A start needs less: it notes that it runs, votes, and begins to lead the metadata. */
+/**
+ * The free space below which a start releases the reserve. A start needs less than this to write the `running` file,
+ * vote, and begin leading the metadata.
+ */
 const startBytes = 1 << 20
 const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
 export interface DirectoryIdentity {
-  /** Made when the folder was: a voter is (node, directory). 32 hex digits. */
+  /** 32 hex digits, generated when the folder was created. A voter is identified by node and directory. */
   readonly directoryId: string
-  /** undefined until the broker has joined a cluster. */
+  /** Undefined until the broker has joined a cluster. */
   readonly clusterId: string | undefined
-  /** Permanent int32 id in the cluster; undefined until it has registered. */
+  /** The broker's permanent int32 id in the cluster; undefined until it has registered. */
   readonly nodeNumber: number | undefined
-  /** What this folder votes as; given together with the node's number. */
+  /** The member id under which this folder votes. It is assigned together with the node number. */
   readonly member: number | undefined
-  /** The first voters of the cluster's metadata group; none in a cluster of one that nobody can join. */
+  /** The first voters of the cluster's metadata group. Empty for a standalone broker that others cannot join. */
   readonly founders: readonly Founder[]
-  /** Where other members were when that was last heard. */
+  /** The last known addresses of the other members. */
   readonly peers: readonly PeerAddress[]
 }
 
-/** What belongs to a place in a cluster of several. */
+/** The part of the identity that describes membership in a cluster of several brokers. */
 export type ClusterPlace = Pick<DirectoryIdentity, 'founders' | 'peers'> & { readonly member: number }
 
 export interface DataDirectoryOptions {
   readonly path: string
   readonly disk: Disk
   readonly random: RandomSource
-  /** False for a disk in memory, which nobody else can see. */
+  /** Whether to lock the folder. False for an in-memory disk, which no other process can see. */
   readonly lock: boolean
-  /** In place of what the system says of this boot. */
+  /** Overrides the boot id that the operating system reports. */
   readonly bootId?: string
 }
 
@@ -70,13 +73,16 @@ export class DataDirectory {
   readonly #name: string
   readonly #lock: FolderLock | undefined
   #identity: DirectoryIdentity
-  /** Ends when the last write of the identity that was asked for has: there is one file to write it beside. */
+  /**
+   * Resolves when the last requested write of the identity has finished. Writes are serialized, because they share one
+   * temporary file.
+   */
   #written: Promise<void> = Promise.resolve()
-  /** Names this boot of the machine; undefined where the system does not tell. */
+  /** Identifies this boot of the machine; undefined if the operating system provides no boot id. */
   readonly bootId: string | undefined
-  /** The last run stopped in order, or there was none. */
+  /** Whether the last run shut down cleanly, or there was no earlier run. */
   readonly cleanStop: boolean
-  /** The machine was not restarted since the last run. */
+  /** Whether the last run stopped uncleanly and the machine has not rebooted since. */
   readonly sameBoot: boolean
 
   private constructor (
@@ -97,9 +103,9 @@ export class DataDirectory {
   }
 
   /**
-   * Locks the folder, made if it is missing, and reads or makes its identity.
+   * Creates the folder if it is missing, locks it, and reads or creates its identity.
    *
-   * @throws FolderLockedError  another broker uses it
+   * @throws FolderLockedError  another broker uses the folder
    * @throws Error  the folder cannot be written to, or its identity file is damaged
    */
   static async open (options: DataDirectoryOptions): Promise<DataDirectory> {
@@ -130,8 +136,8 @@ export class DataDirectory {
         bootId,
         running === undefined ? undefined : text.decode(running)
       )
-      // After an unclean stop of the machine the mark of that boot stays: this process may be killed before its replicas have caught up, and
-      // the next one must doubt them as well.
+      // After a machine crash the old boot id stays in the file. This process may be killed before its replicas have
+      // caught up, and the next process must then suspect lost writes as well.
       if (directory.cleanStop || directory.sameBoot) {
         await writeChecked(disk, join(meta, 'running'), formatVersion, new TextEncoder().encode(bootId ?? ''))
       }
@@ -150,7 +156,9 @@ export class DataDirectory {
     return join(this.path, 'meta')
   }
 
-  /** Notes durably which cluster and node the folder belongs to. That is for good: a folder never changes its member. */
+  /**
+   * Durably records the cluster and node that the folder belongs to. This is final: a folder never changes its member.
+   */
   async identify (
     clusterId: string,
     nodeNumber: number,
@@ -164,7 +172,7 @@ export class DataDirectory {
     await this.#write({ clusterId, nodeNumber, ...place })
   }
 
-  /** Notes where other members are, for the next start. A list that is the same costs nothing. */
+  /** Saves the addresses of the other members for the next start. An unchanged list is not written. */
   async rememberPeers (peers: readonly PeerAddress[]): Promise<void> {
     const sorted = peers.toSorted((a, b) => a.member - b.member).map(({ member, nodeId, host, port }) => ({
       member,
@@ -176,8 +184,8 @@ export class DataDirectory {
   }
 
   /**
-   * Fills the reserve file with real bytes, so that the space is allocated. The file takes at most a quarter of the free space, so that a
-   * nearly full disk still has room for writes.
+   * Fills the reserve file with real bytes, so that the space is allocated. The file takes at most a quarter of the
+   * free space, so that a nearly full disk can still accept writes.
    *
    * @returns whether the reserve has its full size
    */
@@ -185,7 +193,7 @@ export class DataDirectory {
     const path = join(this.metaFolder, 'reserve')
     const piece = new Uint8Array(1 << 20).fill(1)
     const size = (await this.#disk.stat(path))?.size ?? 0
-    // A process that was killed, or a disk that became full, may have left a part of a piece: it is written again.
+    // A killed process or a full disk may have left a partial piece, which is written again.
     const present = size - size % piece.length
     if (present >= reserveBytes) return true
     const wanted = Math.min(reserveBytes, (present + await this.#disk.freeBytes(this.path)) / 4)
@@ -200,7 +208,10 @@ export class DataDirectory {
     return wanted === reserveBytes
   }
 
-  /** Returns whether the folder that was opened is still at its path, with its content. It may be removed, or hidden by a mount. */
+  /**
+   * Returns whether the opened folder is still at its path, with its content. It may have been removed, or hidden by a
+   * mount.
+   */
   async isThere (): Promise<boolean> {
     const [folder, ...parts] = await Promise.all(
       [this.path, join(this.metaFolder, 'identity'), join(this.path, 'topics')].map(path => this.#disk.stat(path))
@@ -221,7 +232,7 @@ export class DataDirectory {
     await written
   }
 
-  /** @param clean  everything was synced and every log closed */
+  /** @param clean  whether everything was synced and every log was closed */
   async close (clean: boolean): Promise<void> {
     try {
       if (clean) {
@@ -229,7 +240,7 @@ export class DataDirectory {
         await this.#disk.syncFolder(this.metaFolder)
       }
     } finally {
-      // Also if the folder was removed: the system may give its inode, which names the lock, to a new folder.
+      // Release the lock even if the folder was removed: its inode names the lock, and may be reused for a new folder.
       await this.#lock?.release()
     }
   }
@@ -254,10 +265,13 @@ async function makeAndLock ({ path, disk, lock }: DataDirectoryOptions): Promise
   }
 }
 
-/** Returns a name for a folder that is unique on this machine and does not depend on its path. Inodes are unique only within a device. */
+/**
+ * Returns a name for a folder that is unique on this machine and does not depend on its path. Inodes are unique only
+ * within a device.
+ */
 const nameOf = ({ device, id }: FileStat): string => `${device}:${id}`
 
-/** Why a folder cannot be used, by the error code of the system. */
+/** The reasons why a folder cannot be used, by system error code. */
 const unusable: Readonly<Record<string, string>> = {
   EACCES: 'this user may not write there',
   EPERM: 'this user may not write there',
@@ -269,7 +283,7 @@ const unusable: Readonly<Record<string, string>> = {
   EDQUOT: 'the disk quota is used up'
 }
 
-/** As it lies on the disk: an older program, and a folder that belongs to no cluster yet, wrote less. */
+/** The identity as stored. Fields may be missing if an older release wrote it, or the folder has no cluster yet. */
 type StoredIdentity =
   { readonly [Name in keyof DirectoryIdentity]?: DirectoryIdentity[Name] } &
   Pick<DirectoryIdentity, 'directoryId'>
@@ -281,12 +295,15 @@ function identityOf (
 }
 
 async function readBootId (disk: Disk): Promise<string | undefined> {
-  // A file of the kernel says that it is empty, so its size is no guide.
+  // Files in /proc report a size of 0, so a minimum size is given.
   const bytes = await readWhole(disk, bootIdPath, 64).catch(() => undefined)
   return bytes === undefined ? undefined : new TextDecoder().decode(bytes).trim()
 }
 
-/** Gives the reserve up, so that a broker starts and votes while the disk is full. Any thread may: the file is gone, whoever removes it. */
+/**
+ * Releases the reserve, so that a broker can start and vote on a full disk. It is idempotent, so any thread may call
+ * it.
+ */
 export async function spendReserve (disk: Disk, metaFolder: string): Promise<void> {
   await disk.remove(join(metaFolder, 'reserve'))
   await disk.syncFolder(metaFolder)

@@ -5,8 +5,8 @@
  *  0 .................................... max - kept ............. max - keptLast ................ max
  *  [ clients and new partitions          ][ existing partitions ][ HTTP, other brokers, shutdown ]
  * ```
- * The operating system always returns the lowest free descriptor. A descriptor in a reserved range therefore means that all lower
- * ones are in use, and the broker does not have to count them.
+ * The operating system always returns the lowest free descriptor. A descriptor in a reserved range therefore means that
+ * all lower ones are in use, and the broker does not have to count them.
  */
 import fs from 'node:fs'
 
@@ -15,7 +15,7 @@ const keptMax = 1024
 const recommendedLimit = 4096
 
 export class Descriptors {
-  /** The limit; Infinity if the platform does not tell it. */
+  /** The limit, or Infinity if the platform does not report it. */
   readonly max: number
   /** Descriptors that new clients and new partitions must leave free. */
   readonly kept: number

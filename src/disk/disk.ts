@@ -1,10 +1,11 @@
 /**
- * The disk port: everything the log does to files goes through {@link Disk}; {@link RealDisk} is the one home of node:fs.
+ * The disk interface. All file operations of the log go through {@link Disk}, and {@link RealDisk} implements them with
+ * node:fs.
  *
- * Work on the calling thread is named `…Now`; all else is done by libuv's pool and completes later, never inside the call.
- * Syncs, cold reads and the rest have separate quotas, because the pool is shared by all threads of the process: one slow
- * disk or many readers must not take every slot. What finds no slot waits in order; each log has at most one group write,
- * one sync and a few small jobs under way, so the waiting is bounded by the number of logs and of admitted reads.
+ * Methods named `…Now` run on the calling thread. All others run in libuv's pool and complete later, never inside the
+ * call. All threads of the process share that pool, so syncs, cold reads and other operations have separate quotas: one
+ * slow disk or many readers must not take every slot. Operations without a slot wait in order. Each log has at most one
+ * group write, one sync and a few small jobs in flight, so the number of logs and of admitted reads bounds the queues.
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
@@ -12,16 +13,16 @@ import { assert } from '../base/assert.ts'
 import { Descriptors } from './descriptors.ts'
 import { IoQuota, type IoJob } from './io-quota.ts'
 
-/** `bytes`: how many were read or written. Errors carry Node's `code`, see {@link isDiskFull}. */
+/** A completion callback. `bytes` is the number read or written. Errors carry Node's `code`; see {@link isDiskFull}. */
 export type DiskDone = (error: Error | undefined, bytes: number) => void
 
 export interface FileStat {
   readonly size: number
-  /** Tells two files that had the same path apart, while either is open. */
+  /** Distinguishes two files that had the same path, as long as either is open. */
   readonly id: number
   /** The device that holds the file. `id` is unique only within it. */
   readonly device?: number
-  /** When it was last written, milliseconds since 1970. */
+  /** The time of the last write, in milliseconds since 1970. */
   readonly modifiedMs: number
 }
 
@@ -30,20 +31,20 @@ export interface DiskFile {
   /** Writes all parts to the page cache, on this thread. @throws on any failure; some bytes may have been written */
   writeNow(parts: readonly Uint8Array[], position: number): void
   /**
-   * Writes all parts; with `sync` they are on the disk when it completes. One write of a file at a time. The parts' bytes
-   * must not change until then; the array itself may. After an error some bytes may have been written.
+   * Writes all parts. With `sync` they are durable on completion. A file allows only one write at a time. The parts'
+   * bytes must not change until completion, but the array itself may. After an error some bytes may have been written.
    */
   write(parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void
-  /** Reads up to `into.length` bytes; fewer only at the end of the file. `into` must not be used until it completes. */
+  /** Reads `into.length` bytes, or fewer at the end of the file. `into` must not be used until the read completes. */
   read(into: Uint8Array, position: number, done: DiskDone): void
-  /** As `read`, on this thread: for bytes known to be in the page cache, and small. @throws on failure */
+  /** Like `read`, but on this thread, for small reads that are known to hit the page cache. @throws on failure */
   readNow(into: Uint8Array, position: number): number
-  /** Puts everything written so far onto the disk. After an error nothing is known of what was not synced before. */
+  /** Makes everything written so far durable. After an error, the state of all previously unsynced data is unknown. */
   sync(done: DiskDone): void
   stat(): Promise<FileStat>
-  /** Cuts or extends (by zeros) to `size`, not synced. */
+  /** Truncates the file to `size`, or extends it with zeros. The change is not synced. */
   truncate(size: number): Promise<void>
-  /** Waits for what is under way, then gives the file back. Call it once, also if it fails. */
+  /** Waits for the operations in flight, then closes the file. Call it only once, even if it fails. */
   close(): Promise<void>
 }
 
@@ -54,17 +55,17 @@ export interface Disk {
   makeFolder(path: string): Promise<void>
   /** Makes creations, renames and removals in this folder durable. */
   syncFolder(path: string): Promise<void>
-  /** Names in the folder, sorted; none if it is missing. */
+  /** Returns the sorted names in the folder, or an empty list if it is missing. */
   list(path: string): Promise<string[]>
-  /** undefined: there is no such file. */
+  /** Returns undefined if there is no such file. */
   stat(path: string): Promise<FileStat | undefined>
-  /** Of a file, or of a folder with all in it: in one step. @throws ENOENT */
+  /** Atomically renames a file, or a folder with its contents. @throws ENOENT */
   rename(from: string, to: string): Promise<void>
-  /** Removes a file; a missing one is no error. */
+  /** Removes a file. A missing file is not an error. */
   remove(path: string): Promise<void>
-  /** Removes a folder and all in it; a missing one is no error. */
+  /** Removes a folder with its contents. A missing folder is not an error. */
   removeFolder(path: string): Promise<void>
-  /** Bytes that this process may still write. */
+  /** Returns the free space that is available to this process. */
   freeBytes(path: string): Promise<number>
 }
 
@@ -72,7 +73,7 @@ export function errorCode (error: unknown): string | undefined {
   return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined
 }
 
-/** Whether the failure is want of space (or quota), which passes when space returns. */
+/** Returns whether the error means a lack of space or quota, which ends when space is freed. */
 export function isDiskFull (error: unknown): boolean {
   const code = errorCode(error)
   return code === 'ENOSPC' || code === 'EDQUOT'
@@ -88,7 +89,7 @@ export function isMissing (error: unknown): boolean {
   return errorCode(error) === 'ENOENT'
 }
 
-/** Together two seconds. */
+/** The attempts to open a file while no descriptor is free. Together they last two seconds. */
 const descriptorAttemptsMax = 100
 const descriptorRetryMs = 20
 
@@ -96,7 +97,7 @@ function stuckWrite (path: string): Error {
   return Object.assign(new Error(`no progress writing ${path}`), { code: 'EIO' })
 }
 
-/** The parts without their first `written` bytes: what a partial write left over. */
+/** Returns the parts without their first `written` bytes, which is the remainder after a partial write. */
 function restOf (parts: readonly Uint8Array[], written: number): Uint8Array[] {
   const rest: Uint8Array[] = []
   for (const part of parts) {
@@ -126,7 +127,10 @@ export interface DiskQuotas {
   readonly restMax: number
 }
 
-/** Shares a pool of `poolSize` slots between `threads`: half for syncs, three in eight for reads, the rest for the rest. */
+/**
+ * Divides a pool of `poolSize` slots among `threads`: half for syncs, three eighths for reads, and one eighth for other
+ * operations.
+ */
 export function diskQuotas (poolSize: number, threads: number): DiskQuotas {
   return {
     syncsMax: Math.max(1, Math.floor(poolSize / 2 / threads)),
@@ -198,11 +202,11 @@ class RealFile implements DiskFile, IoJob {
   readonly fd: number
   readonly quotas: Quotas
   readonly #descriptors: Descriptors
-  /** A second descriptor with O_DSYNC: a synced write is then one trip to the pool, not two. */
+  /** A second descriptor, opened with O_DSYNC, so that a synced write takes one trip to the pool instead of two. */
   #syncFd = -1
   /**
-   * Synced writes use the first descriptor and a separate sync instead: while descriptors are short, and on platforms where O_DSYNC is
-   * missing (Windows) or does not flush the cache of the disk (macOS).
+   * Whether synced writes use the first descriptor and a separate sync instead. They do when descriptors are scarce,
+   * and on platforms where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
   #syncsApart = process.platform !== 'linux'
   #inFlight = 0
@@ -247,7 +251,7 @@ class RealFile implements DiskFile, IoJob {
     this.quotas.syncs.run(this)
   }
 
-  /** Starts or goes on with the write; called with a slot of the sync quota held. */
+  /** Starts or continues the write. The caller holds a slot of the sync quota. */
   start (): void {
     if (this.#sync && this.#syncFd < 0 && !this.#syncsApart) {
       fs.open(this.path, fs.constants.O_WRONLY | fs.constants.O_DSYNC, this.#onSyncFd)
@@ -327,13 +331,15 @@ class RealFile implements DiskFile, IoJob {
     await underQuota<void>(this.quotas.rest, done => fs.ftruncate(this.fd, size, error => done(error, undefined)))
   }
 
-  /** One operation is over: its slot goes to the next, and a close that waits for the last one goes on. */
+  /** Completes one operation: releases its slot, and resumes a waiting `close` if it was the last one in flight. */
   endOf (quota: IoQuota): void {
     quota.release()
     if (--this.#inFlight === 0) this.#whenIdle?.()
   }
 
-  /** Once, whoever asks again: by then the descriptors' numbers may be other files'. */
+  /**
+   * Closes the file only once, however often it is called, because its descriptor numbers may be reused by other files.
+   */
   close (): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
@@ -440,7 +446,10 @@ export class RealDisk implements Disk {
     return space.bavail * space.bsize
   }
 
-  /** Waits a while for a free descriptor: when many logs close at once, each soon frees some for the others. */
+  /**
+   * Opens a file, and retries for a while if no descriptor is free. When many logs close at once, each soon frees
+   * descriptors for the others.
+   */
   async #open (path: string, flags: number): Promise<number> {
     for (let attempt = 1;; attempt++) {
       try {

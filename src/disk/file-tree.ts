@@ -1,4 +1,7 @@
-/** The names of a disk in memory: which file is at which path, and which folders were made. A folder exists too while a file is in it. */
+/**
+ * The namespace of an in-memory disk: the file at each path, and the folders that were created. A folder also exists
+ * implicitly while it contains a file.
+ */
 export class FileTree<File> {
   readonly #files = new Map<string, File>()
   readonly #folders = new Set<string>()
@@ -15,7 +18,7 @@ export class FileTree<File> {
     this.#files.delete(path)
   }
 
-  /** Of all files, with their paths. */
+  /** Returns all files with their paths. */
   entries (): Array<[path: string, file: File]> {
     return [...this.#files]
   }
@@ -30,7 +33,7 @@ export class FileTree<File> {
     return false
   }
 
-  /** Names in the folder, sorted. */
+  /** Returns the sorted names in the folder. */
   list (path: string): string[] {
     const names = new Set<string>()
     for (const name of [...this.#files.keys(), ...this.#folders]) {
@@ -39,7 +42,7 @@ export class FileTree<File> {
     return [...names].sort()
   }
 
-  /** Moves a folder with all in it. */
+  /** Moves a folder with its contents. */
   moveFolder (from: string, to: string): void {
     for (const [name, file] of [...this.#files]) {
       if (!isIn(name, from)) continue
@@ -54,7 +57,7 @@ export class FileTree<File> {
     }
   }
 
-  /** Removes a folder with all in it. */
+  /** Removes a folder with its contents. */
   removeFolder (path: string): void {
     for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.#files.delete(name)
     for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#folders.delete(name)
@@ -65,7 +68,7 @@ export function isIn (path: string, folder: string): boolean {
   return path.startsWith(folder) && path[folder.length] === '/'
 }
 
-/** A path with a folder in it, or at its end, that was moved. */
+/** Returns what `path` becomes when the folder `from` is moved to `to`. */
 export function movedPath (path: string, from: string, to: string): string {
   return path === from || isIn(path, from) ? to + path.slice(from.length) : path
 }

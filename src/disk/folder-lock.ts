@@ -1,16 +1,16 @@
 /**
- * A lock on a folder that ends with its holder: a listening unix socket. A second process cannot bind the same one, and after a
- * kill -9 the system has closed it. The one home of node:net outside net/.
+ * A folder lock that ends with its process: a listening Unix socket. A second process cannot bind the same socket, and
+ * the operating system closes it even after a kill -9. It is the broker's only use of node:net outside net/.
  *
- * On Linux two sockets are held. An abstract one, named after the folder's device and inode, is taken atomically and leaves no
- * file, but is seen only within one network namespace; so a socket file in the folder is held too, for containers that share
- * it. A file left by a dead process is told from a living one by connecting to it.
+ * On Linux two sockets are held. An abstract socket, named after the folder's device and inode, is acquired atomically
+ * and leaves no file, but is visible only within one network namespace. A socket file in the folder is therefore held
+ * too, for containers that share the folder. Connecting to that file tells whether its process is still alive.
  */
 import { createHash } from 'node:crypto'
 import net from 'node:net'
 import { join, relative } from 'node:path'
 
-/** Bytes of a socket's path that every system takes. */
+/** The longest socket path, in bytes, that every operating system accepts. */
 const socketPathMax = 100
 const connectTimeoutMs = 1000
 
@@ -18,7 +18,7 @@ export interface FolderLock {
   release(): Promise<void>
 }
 
-/** Another process holds the folder: the operator's mistake. */
+/** Another process holds the folder, which is an operator error. */
 export class FolderLockedError extends Error {
   override name = 'FolderLockedError'
 }
@@ -55,12 +55,12 @@ function closeServer (server: net.Server): Promise<void> {
 }
 
 /**
- * Takes the lock.
+ * Acquires the lock.
  *
- * @param folder    exists
- * @param identity  what names the folder on this machine whatever the path: device and inode
+ * @param folder    an existing folder
+ * @param identity  identifies the folder on this machine regardless of its path: device and inode
  * @param unlink    removes a socket file that a dead process left
- * @throws FolderLockedError  another living process has it
+ * @throws FolderLockedError  another running process holds the lock
  */
 export async function lockFolder (
   folder: string,
@@ -81,7 +81,7 @@ export async function lockFolder (
   const full = join(folder, 'lock')
   const near = relative(process.cwd(), full)
   const path = near.length < full.length ? near : full
-  // Too long a path for a socket: the abstract name alone has to do; elsewhere there is no lock without it.
+  // If the path is too long for a socket, Linux relies on the abstract socket alone. Other systems cannot lock.
   if (Buffer.byteLength(path) > socketPathMax) {
     if (servers.length > 0) return { release }
     throw new Error(`the path of data_dir is too long for a lock: ${path}`)

@@ -1,16 +1,17 @@
 /**
- * How a log's folder is removed: renamed first, durably, then emptied. A removal that stops in between leaves a folder that no log is
- * ever opened from, never a log with a hole in it, which a partition that comes back here would take for its own.
+ * Removes a log's folder in two steps: a durable rename, then the deletion. An interrupted removal leaves only a folder
+ * that is never opened as a log. It cannot leave a log with missing segments, which the partition would load if it were
+ * assigned to this broker again.
  */
 import { dirname, join } from 'node:path'
 import { type Disk, isMissing } from './disk.ts'
 
 const ending = '.gone'
 
-/** The log must not be open. When this returns its removal survives a crash; a missing folder is no error. */
+/** Removes the folder of a log that is not open. The removal is durable on return. A missing folder is not an error. */
 export async function removeLogFolder (disk: Disk, directory: string): Promise<void> {
   const gone = `${directory}${ending}`
-  // What an earlier removal left would be in the way of the rename.
+  // The remains of an earlier removal would block the rename.
   await disk.removeFolder(gone)
   try {
     await disk.rename(directory, gone)
@@ -21,7 +22,7 @@ export async function removeLogFolder (disk: Disk, directory: string): Promise<v
   await disk.removeFolder(gone)
 }
 
-/** Ends the removals that the last process did not. Before any log is opened. */
+/** Finishes the removals that the last process left incomplete. Call it before any log is opened. */
 export async function endRemovals (disk: Disk, topicsDirectory: string): Promise<void> {
   for (const name of await disk.list(topicsDirectory)) {
     if (name.endsWith(ending)) await disk.removeFolder(join(topicsDirectory, name))

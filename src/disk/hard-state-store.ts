@@ -1,12 +1,14 @@
 /**
- * What a Raft node must never forget: its term and its vote in it. One store per process for all groups, in `data_dir/meta`, with
- * its own writer: what comes while a write is under way goes into the next one, so 1,000 groups that start at once cost two writes.
+ * Stores the Raft hard state: a node's term, and its vote in that term. One store per process, in `data_dir/meta`,
+ * serves all groups. Saves that arrive while a write is in flight are batched into the next write, so 1,000 groups that
+ * start at once cost two writes.
  *
- * `hard-state` is appended to; big-endian entries:
+ * The file `hard-state` is append-only, with big-endian entries:
  * ```
- * 0 length of what follows the checksum u32 | 4 crc32c of it u32 | 8 term u32 | 12 vote i32 | 16 name of the group, UTF-8
+ * 0 length of the rest after the checksum u32 | 4 its crc32c u32 | 8 term u32 | 12 vote i32 | 16 group name, UTF-8
  * ```
- * The last entry of a group counts. A torn end is cut. When most of it is out of date the file is written anew and renamed.
+ * The last entry of a group wins, and a torn tail is truncated. When most entries are obsolete, a compacted file
+ * replaces the old one by a rename.
  */
 import { join } from 'node:path'
 import { assert } from '../base/assert.ts'
@@ -17,7 +19,7 @@ import type { Disk, DiskFile } from './disk.ts'
 
 export interface HardState {
   readonly term: Term
-  /** Permanent int32 id of the node voted for in `term`; -1: none. */
+  /** The permanent int32 id of the node voted for in `term`, or -1 for none. */
   readonly vote: number
 }
 
@@ -45,7 +47,7 @@ function encodeEntry (group: string, state: HardState): Uint8Array {
   return bytes
 }
 
-/** Reads entries up to the first that is not sound; returns where that is. */
+/** Reads entries up to the first invalid one, and returns the position at which the valid entries end. */
 function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   let at = 0
@@ -61,7 +63,7 @@ function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): numb
   return at
 }
 
-/** Returns the groups that voted here, as the file in `folder` says at this moment. The store may be writing to it. */
+/** Returns the groups that have a hard state in the file in `folder`. The store may be writing to it concurrently. */
 export async function readVotedGroups (disk: Disk, folder: string): Promise<ReadonlySet<string>> {
   const states = new Map<string, HardState>()
   decodeEntries(await readWhole(disk, join(folder, 'hard-state')) ?? new Uint8Array(0), states)
@@ -77,7 +79,7 @@ export class HardStateStore {
   #liveBytes = 0
   #waiting: Waiting[] = []
   #writing: Promise<void> | undefined
-  /** After a failed write nothing is known of the file: it is written anew before anything is answered again. */
+  /** After a failed write the file's content is unknown, so it is rewritten before any further save succeeds. */
   #mustRewrite = false
   #closed = false
 
@@ -90,7 +92,7 @@ export class HardStateStore {
     for (const [group, state] of states) this.#liveBytes += encodeEntry(group, state).length
   }
 
-  /** @param folder  `data_dir/meta`; made if it is missing */
+  /** @param folder  `data_dir/meta`, which is created if it is missing */
   static async open (disk: Disk, folder: string): Promise<HardStateStore> {
     await disk.makeFolder(folder)
     const path = join(folder, 'hard-state')
@@ -100,7 +102,8 @@ export class HardStateStore {
     const file = await disk.open(path, 'write')
     try {
       if (size < bytes.length) await file.truncate(size)
-      // From now on it is answered with, but after a kill it may be in the page cache alone. Written once more: after a failed sync another one writes nothing.
+      // Raft will rely on this content, but after a kill it may be only in the page cache. It is written again and not
+      // just synced, because after a failed sync a second sync writes nothing.
       if (size > 0) await writeAt(file, [bytes.subarray(0, size)], 0, true)
       await disk.syncFolder(folder)
     } catch (error) {
@@ -110,7 +113,7 @@ export class HardStateStore {
     return new HardStateStore(disk, path, states, file, size)
   }
 
-  /** What was last saved durably for the group. */
+  /** Returns the group's last durably saved state. */
   get (group: string): HardState | undefined {
     return this.#states.get(group)
   }
@@ -120,7 +123,7 @@ export class HardStateStore {
     return this.#states.keys()
   }
 
-  /** Drops groups that will never run again. The next opening may still find them, unless the file was rewritten. */
+  /** Drops groups that will never run again. The next `open` may still find them, unless the file was rewritten. */
   forget (groups: Iterable<string>): void {
     for (const group of groups) {
       const state = this.#states.get(group)
@@ -134,8 +137,8 @@ export class HardStateStore {
   }
 
   /**
-   * Saves the state; `saved` is called, never within this call, when it is on disk. Calls of one group are applied in order.
-   * At most one call per group is open at a time, so the waiting is bounded by the number of groups.
+   * Saves the state, and calls `saved` asynchronously when it is durable. Saves of one group are applied in order. Each
+   * group has at most one save in flight, so the number of groups bounds the queue.
    */
   save (group: string, state: HardState, saved: HardStateSaved): void {
     assert(!this.#closed, 'the store is open')
@@ -143,7 +146,7 @@ export class HardStateStore {
     this.#writing ??= this.#write()
   }
 
-  /** Waits for what is being saved. */
+  /** Waits for the saves in flight, then closes the file. */
   async close (): Promise<void> {
     this.#closed = true
     await this.#writing

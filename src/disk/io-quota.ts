@@ -1,14 +1,14 @@
-/** Lets a bounded number of disk operations of one class be under way; the others wait in order. */
+/** Limits the number of disk operations of one class that are in flight. The others wait in order. */
 import { assert } from '../base/assert.ts'
 
 export interface IoJob {
-  /** Starts the operation; whoever completes it calls {@link IoQuota.release}. */
+  /** Starts the operation. Its completion must call {@link IoQuota.release}. */
   start(): void
 }
 
 export class IoQuota {
   #free: number
-  /** First in, first out: `#head` walks, the array is cut when it is empty or half dead. */
+  /** A FIFO queue that starts at `#head`. The array is compacted when it is empty or half consumed. */
   #waiting: IoJob[] = []
   #head = 0
 

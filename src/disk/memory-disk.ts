@@ -1,4 +1,4 @@
-/** The disk of a broker with `data_dir: memory`: files that live as long as the process. So there is nothing to sync. */
+/** The disk of a broker with `data_dir: memory`. Its files last only as long as the process, so syncs do nothing. */
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Disk, DiskDone, DiskFile, FileStat } from './disk.ts'
 import { FileTree } from './file-tree.ts'

@@ -1,4 +1,4 @@
-/** Bytes of a file in memory, in chunks that exist only where something was written. */
+/** The bytes of an in-memory file, in chunks that are allocated only where something was written. */
 const chunkBytes = 4096
 
 export class SparseBytes {
@@ -17,7 +17,7 @@ export class SparseBytes {
     this.size = Math.max(this.size, position + bytes.length)
   }
 
-  /** Returns how many bytes were there. */
+  /** Returns the number of bytes read. */
   read (into: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(into.length, this.size - position))
     for (let at = 0; at < count;) {

@@ -1,4 +1,4 @@
-/** Starts, crashes, restarts, moves and ends of one thread's actors. */
+/** Starts, restarts, moves and stops the actors of one thread. */
 import { backOffMs } from '../base/back-off.ts'
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -10,36 +10,45 @@ import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { SystemLimits } from './system-options.ts'
 
-/** Actors that close at the same time when the thread ends. */
+/** The maximum number of actors that close concurrently when the thread shuts down. */
 const closingMax = 64
 
-/** What the actor system lends for it. */
+/** The parts of the actor system that the lifecycle uses. */
 export interface LifecycleHost {
   readonly thread: ThreadIndex
   readonly placement: Placement
   readonly scheduler: Scheduler
   readonly limits: SystemLimits
   readonly onEvent: OnRuntimeEvent
-  /** Begins a turn and returns its moment. */
+  /** Begins a turn and returns its time. */
   begin(): number
-  /** Lets an actor that has just become `running` begin. */
+  /** Calls `started` on an actor that has just become `running`. */
   runStarted(cell: Cell): void
-  /** Ends everything that an ended incarnation wanted, or that was wanted of it before `version` of its placement. */
+  /**
+   * Cancels the timers and requests of an ended incarnation, and fails the requests that were sent to it before
+   * `version` of its placement.
+   */
   forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
-  /** Whether these are the marks of all threads that can send here. */
+  /** Returns whether `marks` includes every thread that can send to this one. */
   allMarked(marks: ReadonlySet<ThreadIndex>): boolean
 }
 
-/** An actor that leaves this thread, and whose end marks have come. A mark may come before the order to leave. */
+/**
+ * An actor that is leaving this thread, and the threads whose end marks have arrived. A mark may arrive before the
+ * command to leave.
+ */
 interface Leaving {
   readonly marks: Set<ThreadIndex>
-  /** Version of its placement since when senders hold their messages; requests sent before will not be answered. */
+  /**
+   * The placement version since which senders hold their messages. Earlier requests that are still open at the end
+   * fail.
+   */
   version: number
   finish: (() => void) | undefined
 }
 
 export class ActorLifecycle {
-  /** By id. */
+  /** The cells, indexed by actor id. */
   readonly cells: (Cell | undefined)[] = []
   readonly #host: LifecycleHost
   readonly #leaving = new Map<ActorId, Leaving>()
@@ -53,7 +62,7 @@ export class ActorLifecycle {
     const { placement, thread } = this.#host
     assert(this.cells[cell.self] === undefined, 'actor id is taken on this thread')
     this.cells[cell.self] = cell
-    // One on the move stays `moving` until it runs, so that senders go on holding what they have for it.
+    // A moving actor stays `moving` until it runs, so that senders keep holding their messages for it.
     const moving = stateOf(placement.lookup(cell.self)) === ActorState.moving
     placement.set(cell.self, thread, moving ? ActorState.moving : ActorState.starting)
     await new Promise<void>((resolve, reject) => {
@@ -71,9 +80,10 @@ export class ActorLifecycle {
   }
 
   /**
-   * Ends all actors at once, then closes a limited number at a time: if thousands of logs synced together, each would exceed its time limit.
-   * @param onStopped  called for each
-   * @returns whether all have closed without an error
+   * Ends all actors at once, then closes a limited number at a time. If thousands of logs synced together, each would
+   * exceed its time limit.
+   * @param onStopped  called for each actor that has closed
+   * @returns whether all actors have closed without an error
    */
   async stopAll (onStopped: () => void): Promise<boolean> {
     const failuresBefore = this.#closeFailures
@@ -107,21 +117,24 @@ export class ActorLifecycle {
     if (this.cells[id] === cell) this.cells[id] = undefined
   }
 
-  /** A thread will send nothing more to an actor that leaves. */
+  /** Records that a thread will send nothing more to a leaving actor. */
   mark (id: ActorId, from: ThreadIndex): void {
     this.#leavingOf(id).marks.add(from)
     this.#maybeLeft(id)
   }
 
-  /** A thread came or went: nothing sent earlier by it is still to come for those that leave now. */
+  /**
+   * Records a thread's end mark for all leaving actors. A thread that has just connected or disconnected has no earlier
+   * messages in flight.
+   */
   markAll (from: ThreadIndex): void {
     for (const id of this.#leaving.keys()) this.mark(id, from)
   }
 
-  /** The actor threw. */
+  /** Handles an exception that the actor threw. */
   crash (cell: Cell, thrown: unknown): void {
     if (this.#host.begin() - cell.runningSince >= this.#host.limits.restartStableMs) cell.attempt = 0
-    // One that was leaving anyway comes back on the other thread.
+    // An actor that was leaving anyway restarts on the other thread.
     const leaves = cell.state === ActorState.moving
     this.#end(cell, leaves ? ActorState.moving : ActorState.restarting, leaves ? 'moved' : 'restarting')
     const { effectEpoch } = cell
@@ -182,16 +195,16 @@ export class ActorLifecycle {
     })
   }
 
-  /** Ends an incarnation: nothing of it is delivered any more, and everyone who waits for it is told. */
+  /** Ends an incarnation. Its timers and effect results are dropped, and all requests that wait for it fail. */
   #end (cell: Cell, state: ActorState, reason: Undeliverable['reason']): void {
     const { placement, thread } = this.#host
     this.#host.begin()
-    // A crash while leaving must not look alive to what still comes in.
+    // After a crash while leaving, the cell must not accept the messages that are still arriving.
     cell.state = state === ActorState.moving ? ActorState.restarting : state
     cell.nextIncarnation()
     cell.cancelRestart?.()
     cell.cancelRestart = undefined
-    // The supervisor writes the place of an actor on the move.
+    // The supervisor writes the placement of a moving actor.
     const leaving = state === ActorState.moving ? this.#leaving.get(cell.self) : undefined
     const version = leaving?.version ?? versionOf(placement.set(cell.self, thread, state))
     this.#host.forget(cell, version, reason)
@@ -202,8 +215,8 @@ export class ActorLifecycle {
   }
 
   /**
-   * Resolves when nothing of the incarnation that has ended is left: its factory has returned and what it made is closed. There
-   * is no end to this wait, as no two incarnations may have the same files open; whoever cannot wait ends the thread.
+   * Resolves when the ended incarnation's factory has returned and its actor is closed. The wait has no timeout,
+   * because two incarnations must never have the same files open. A caller that cannot wait terminates the thread.
    */
   async #close (cell: Cell): Promise<void> {
     const { actor } = cell
@@ -234,7 +247,7 @@ export class ActorLifecycle {
     return leaving
   }
 
-  /** Waits, for a bounded time, until the actor has answered what it took: nothing more comes in. */
+  /** Waits, for a bounded time, until the actor has replied to the requests it accepted. No new requests arrive. */
   async #settle (cell: Cell): Promise<void> {
     const { scheduler, limits } = this.#host
     const end = scheduler.clock.monotonicMs() + limits.settleMs

@@ -1,15 +1,15 @@
-/** Hands out actor ids: permanent for a name, so that a restarted or moved actor keeps its address. */
+/** Assigns actor ids. A name keeps its id, so that a restarted or moved actor keeps its address. */
 import type { ActorId } from '../base/domain/ids.ts'
 
 export class ActorNames {
   readonly #ids = new Map<string, ActorId>()
   readonly #names = new Map<ActorId, string>()
   readonly #max: number
-  /** Names whose actor was removed, longest ago first. Their ids are only given away when no fresh one is left. */
+  /** The names of removed actors, oldest first. Their ids are reused only when no fresh id is left. */
   readonly #retired = new Set<string>()
   #next: number
 
-  /** @param first  the ids below belong to the threads' network actors */
+  /** @param first  the first id to assign; lower ids belong to the threads' network actors */
   constructor ({ first, max }: { first: number, max: number }) {
     this.#next = first
     this.#max = max

@@ -1,20 +1,20 @@
 /**
- * Runs the actors of one thread and moves messages between them and to other threads.
+ * Runs the actors of one thread, and moves messages between them and to other threads.
  *
  * ```
  *  socket, disk, timer callbacks --> tell / post --> mailboxes --> receive --> outbox: tells, effects, timers
  *                                                        ^                        |
  *                                     incoming rings ----+                        +--> outgoing rings
  *
- *  end of a loop turn:  due timers, incoming rings, turn-end to whoever asked, publish outgoing rings, ring doorbells, sleep
+ *  end of a loop turn:  due timers, incoming rings, requested turn-ends, publish outgoing rings, ring doorbells, sleep
  * ```
  *
- * A message from outside is received before `tell` returns, so the bytes it points to need not outlive the call. Within
- * the thread nothing is encoded. Rings are looked at and published at most once a turn.
+ * A message from outside is received before `tell` returns, so the bytes it points to need not outlive the call.
+ * Messages within the thread are not encoded. Rings are polled and published at most once per turn.
  *
- * Who waits for an answer always gets one: an `ask` is kept with the asker's thread until it is answered, and ended
- * with {@link Undeliverable} when its deadline passes, or when the target's thread says that the target crashed, stopped
- * or moved (one broadcast per such event, nothing per message). A request by plain `tell` is answered with
+ * Every `ask` gets a reply. The requester's thread tracks it until the reply arrives. It fails with
+ * {@link Undeliverable} when its deadline passes, or when the target's thread reports that the target crashed, stopped
+ * or moved (one broadcast per such event, nothing per message). A request sent with a plain `tell` gets
  * {@link Undeliverable} only if it cannot be put into a mailbox.
  */
 import { assert } from '../base/assert.ts'
@@ -50,7 +50,7 @@ export class ActorSystem implements CellHost {
   readonly #limits: SystemLimits
   readonly #words: Int32Array
   readonly #lifecycle: ActorLifecycle
-  /** By id; kept by {@link ActorLifecycle}. */
+  /** The cells, indexed by actor id. {@link ActorLifecycle} maintains the array. */
   readonly #cells: readonly (Cell | undefined)[]
   readonly #links: Links
   readonly #runQueue = new Mailbox<Cell>(1 << 20, 64)
@@ -72,7 +72,7 @@ export class ActorSystem implements CellHost {
   #dropped = 0
   #crashes = 0
 
-  // Made once, so that no turn allocates a closure.
+  // These callbacks are created once, so that no turn allocates a closure.
   readonly #plan = (): void => this.#begin()
   readonly #hasWork = (): boolean => this.#links.hasWork()
   readonly #onIncoming = (to: ActorId, message: Message): void => this.#receiveFrame(to, message)
@@ -121,7 +121,10 @@ export class ActorSystem implements CellHost {
     return this.#turns.now
   }
 
-  /** Counts turns: what an actor lends to another of its thread is used up before the next. */
+  /**
+   * The number of the current turn. Bytes that an actor lends to another on its thread are consumed before the next
+   * turn.
+   */
   get turn (): number {
     return this.#turnCount
   }
@@ -129,8 +132,9 @@ export class ActorSystem implements CellHost {
   // ---- From outside: socket callbacks, programs, tests
 
   /**
-   * Sends a message from outside of any actor. Unless called from within a `receive` or an effect, it has been received
-   * (or put into a ring, or refused) when this returns, and so has everything that followed from it on this thread.
+   * Sends a message from outside any actor. When this returns, the message has been received, put into a ring or
+   * rejected, and so have all messages that it caused on this thread. This does not hold for calls from within a
+   * `receive` or an effect.
    */
   tell (to: ActorId, message: Message): void {
     this.#begin()
@@ -139,9 +143,9 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * As {@link tell}, for an actor of this thread that waits for the answer (`message.replyTo`) and chooses the correlation itself. Only
-   * the network actor does: its correlations contain the slot of the request, so that the hot path needs no map. Such an actor must
-   * not ask through its outbox too: the correlations could collide.
+   * Like {@link tell}, for an actor of this thread (`message.replyTo`) that waits for the reply and chooses the
+   * correlation itself. Only the network actor does so: its correlations contain the slot of the request, so that the
+   * hot path needs no map. Such an actor must not also ask through its outbox, because the correlations could collide.
    */
   ask (to: ActorId, message: Request, deadlineMs: number): void {
     this.#begin()
@@ -149,48 +153,52 @@ export class ActorSystem implements CellHost {
     this.#drain()
   }
 
-  /** The answer to this ask is not wanted any more: one that comes is delivered as any message is. */
+  /** Stops tracking a request. A reply that still arrives is delivered like any other message. */
   forget (requester: ActorId, correlation: number): void {
     this.#asks.settle(requester, correlation)
   }
 
-  /** Whether an actor can be reached now; edges that can wait need not send to one that is moving. */
+  /** Returns an actor's current state, so that a network actor can wait instead of sending to a moving actor. */
   stateOf (id: ActorId): ActorState {
     return stateOf(this.placement.lookup(id))
   }
 
-  // ---- Actors come and go
+  // ---- Starting and stopping actors
 
   /**
-   * Starts an actor on this thread. Resolves when it runs; failed starts are tried again with back-off.
-   * @throws when it was stopped or given up before it ran
+   * Starts an actor on this thread, and resolves when it runs. Failed starts are retried with back-off.
+   * @throws if the actor was stopped or given up before it ran
    */
   async start (id: ActorId, factory: ActorFactory): Promise<void> {
     assert(!this.#closed, 'actor system is closed')
     await this.#lifecycle.start(new Cell(id, factory, this, this.#limits.mailboxMax))
   }
 
-  /** Stops an actor for good: what waits for it is refused, its `close` is awaited. */
+  /** Stops an actor permanently. Requests that wait for it are rejected, and its `close` is awaited. */
   async stop (id: ActorId): Promise<void> {
     await this.#lifecycle.stop(id)
   }
 
   /**
-   * Ends an actor here so that it can start on another thread, which the placement table already says (`moving`).
-   * Resolves after every peer's {@link markEnd} has come through its ring, so nothing more can arrive, and `close` is done.
+   * Ends an actor on this thread so that it can start on another. The placement table already shows it as `moving`.
+   * Resolves when every peer's {@link markEnd} has arrived through its ring, so that no message can follow, and `close`
+   * has completed.
    */
   async leave (id: ActorId): Promise<void> {
     await this.#lifecycle.leave(id)
   }
 
-  /** Says to the thread that `actor` leaves that nothing sent before this will follow. */
+  /** Tells thread `to`, which `actor` is leaving, that this thread will send it no more messages for that actor. */
   markEnd (actor: ActorId, to: ThreadIndex): void {
     if (to === this.thread) return
     this.#begin()
     this.#links.get(to)?.send(systemId, endMark(actor, this.thread), true)
   }
 
-  /** Stops every actor and gives up the thread's timers and doorbell. @returns whether all actors have closed without an error */
+  /**
+   * Stops every actor, and releases the thread's timers and doorbell.
+   * @returns whether all actors have closed without an error
+   */
   async close (onStopped: () => void = () => {}): Promise<boolean> {
     if (this.#closed) return true
     const clean = await this.#lifecycle.stopAll(onStopped)
@@ -202,16 +210,16 @@ export class ActorSystem implements CellHost {
 
   // ---- Other threads
 
-  /** Connects a peer, or its replacement: frames of the old rings are never looked at again. */
+  /** Connects a peer thread or its replacement. Frames in the old rings are never read again. */
   connect (ends: LinkEnds): void {
     this.#links.connect(ends)
-    // It is new: it holds what it has for an actor that leaves, from the beginning.
+    // A new peer holds its messages for leaving actors from the start, so it needs no end mark.
     this.#lifecycle.markAll(ends.thread)
     this.#doorbell ??= new Doorbell(this.#words, this.#plan, this.#limits.sleepMs)
     this.#begin()
   }
 
-  /** Forgets a peer that is dead. Whoever waits for one of its actors is told. */
+  /** Disconnects a dead peer thread, and fails the requests that wait for its actors. */
   disconnect (thread: ThreadIndex): void {
     this.#begin()
     this.#links.disconnect(thread)
@@ -220,7 +228,10 @@ export class ActorSystem implements CellHost {
     this.#drain()
   }
 
-  /** Lets each actor here do what is due by a date that was moved by hand. Returns whether one of them did something, or is still at it. */
+  /**
+   * Lets each actor do the work that is due after the manual clock has moved. Returns whether any actor did something
+   * or is still busy.
+   */
   followDate (): boolean {
     this.#begin()
     let isBusy = false
@@ -264,7 +275,7 @@ export class ActorSystem implements CellHost {
   askFrom (cell: Cell, to: ActorId, body: Message, deadlineMs: number): number {
     this.#begin()
     let correlation = cell.nextCorrelation()
-    // There are many more numbers than requests can be open.
+    // The loop ends soon, because there are far more correlations than open requests.
     while (this.#asks.awaits(cell.self, correlation)) correlation = cell.nextCorrelation()
     this.#ask(to, { ...body, replyTo: cell.self, correlation }, deadlineMs)
     return correlation
@@ -301,11 +312,11 @@ export class ActorSystem implements CellHost {
     this.#drain()
   }
 
-  // ---- The way of a message
+  // ---- Routing
 
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
     // Another thread can begin a move at any time. With two lookups, a request could be held for the next incarnation
-    // and yet fail with the previous one: its sender would retry what is carried out.
+    // and yet fail with the previous one. Its sender would then retry a request that is also carried out.
     const place = this.placement.lookup(to)
     if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
       this.#route(to, message, place)
@@ -320,14 +331,14 @@ export class ActorSystem implements CellHost {
     }
     place ??= this.placement.lookup(to)
     const state = stateOf(place)
-    // An answer never waits: the requests of an actor that moves end with its incarnation.
+    // Replies are never held, because the requests of a moving actor end with its incarnation.
     if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {
       if (!this.#held.push(to, message, this.now)) this.#reject(message, 'moved')
     } else if (state === ActorState.running) {
       const link = this.#links.get(threadOf(place))
       if (link === undefined) this.#reject(message, 'restarting')
       else if (!link.send(to, message, isReply(message))) {
-        // In place of an answer that is too large its asker gets this one.
+        // The requester gets `undeliverable` in place of a reply that is too large.
         if (isReply(message)) link.send(to, undeliverable(message.correlation, 'mailbox-full'), true)
         else this.#reject(message, 'mailbox-full')
       }
@@ -345,7 +356,7 @@ export class ActorSystem implements CellHost {
         this.#deliver(cell, message)
       } else this.#reject(message, reasonOf(this.stateOf(to)))
     }
-    // At once, while the bytes in the ring are still there.
+    // Process the message now, while its bytes in the ring are still valid.
     this.#drain()
   }
 
@@ -367,7 +378,7 @@ export class ActorSystem implements CellHost {
     this.#runQueue.push(cell)
   }
 
-  /** Answers a message that cannot be delivered, if somebody waits for an answer. */
+  /** Replies `undeliverable` to a request that cannot be delivered. Other messages are dropped. */
   #reject (message: Message, reason: Undeliverable['reason']): void {
     const { replyTo, correlation } = message as Partial<Request>
     if (replyTo === undefined || correlation === undefined) {
@@ -378,7 +389,7 @@ export class ActorSystem implements CellHost {
     this.#route(replyTo, undeliverable(correlation, reason))
   }
 
-  /** Answers an asker whose request is over without an answer. */
+  /** Sends `undeliverable` to a requester whose request has ended without a reply. */
   #endAsk (requester: ActorId, correlation: number, reason: Undeliverable['reason']): void {
     const cell = this.#cells[requester]
     if (cell !== undefined) this.#enqueue(cell, undeliverable(correlation, reason))
@@ -398,7 +409,7 @@ export class ActorSystem implements CellHost {
 
   // ---- Running
 
-  /** Whoever puts something into a mailbox calls this first. */
+  /** Begins a turn unless one has begun. It must be called before anything is put into a mailbox. */
   #begin (): void {
     if (this.#turns.begin()) this.#doorbell?.awake()
   }
@@ -415,7 +426,7 @@ export class ActorSystem implements CellHost {
 
   #receive (cell: Cell, message: Message): void {
     this.#receives++
-    // A plain store: the supervisor reads it only when this thread has been silent for long.
+    // A non-atomic store is enough: the supervisor reads the word only after this thread has been silent for long.
     this.#words[currentActorWord] = cell.self
     try {
       assert(++this.#turnReceives <= this.#limits.receivesPerTurnMax, 'actors send each other messages without end')
@@ -429,7 +440,7 @@ export class ActorSystem implements CellHost {
   }
 
   #runEffects (cell: Cell): void {
-    // What an effect posts at once waits in the mailbox, so the list does not grow here.
+    // A result that an effect posts synchronously waits in the mailbox, so the list does not grow during the loop.
     for (let i = 0; i < this.#effects.length; i++) this.#effects[i]!.run(cell.post)
     this.#effects.length = 0
   }
@@ -449,7 +460,8 @@ export class ActorSystem implements CellHost {
     busy ||= frames > 0
     this.#links.publish(busy && !this.#turns.rested)
     this.#turns.end()
-    // After frames came in, more are likely: look once more before going to sleep. So it does while peers are not woken yet.
+    // After frames have arrived more are likely, so run another turn before sleeping. The same applies while peers
+    // still have to be woken, or turn ends are requested.
     const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
     const held = this.#held.isEmpty ? Infinity : this.now + heldPollMs
@@ -486,15 +498,15 @@ export class ActorSystem implements CellHost {
     }
   }
 
-  /** What an actor does before its first message. */
+  /** Calls the actor's `started`, before its first message. */
   #runStarted (cell: Cell): void {
     this.#call(cell, actor => actor.started?.(cell, this.now))
-    // Before anything else can be sent from here: what was held comes first.
+    // Release the held messages before anything else is sent from this thread, to keep their order.
     if (!this.#held.isEmpty) this.#releaseHeld()
     this.#drain()
   }
 
-  /** Calls an actor with no message, as `receive` would be. */
+  /** Calls an actor without a message, with the same handling of effects and crashes as `receive`. */
   #call (cell: Cell, step: (actor: Actor) => void): void {
     assert(!this.#running, 'actors are called between receives')
     this.#running = true
@@ -510,8 +522,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Forgets what an ended incarnation wanted, and tells every thread that requests sent to the actor before `version` of
-   * its placement will not be answered.
+   * Drops the timers, requests and mailbox of an ended incarnation. Tells every thread that requests sent to the actor
+   * before `version` of its placement will get no reply.
    */
   #forget (cell: Cell, version: number, reason: Undeliverable['reason']): void {
     this.#timers.cancelAll(cell)

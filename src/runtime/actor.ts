@@ -1,20 +1,24 @@
 /**
- * What an actor is: a logical id, a typed message union, and one `receive` that is the only place its state changes.
- * Inside `receive` there is no await, no clock, no chance and no I/O: effects leave through the outbox and come back as messages.
+ * The actor model. An actor has a logical id, a typed union of messages, and one `receive`, which is the only place
+ * where its state changes. `receive` does not await, read a clock, draw random numbers or do I/O. Effects leave through
+ * the outbox, and their results return as messages.
  */
 import type { Effect, EffectSink, Message } from '../base/effect.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 
 export { type Message }
 
-/** A message that wants an answer. If its target is gone, restarting, moved or full, the system answers with {@link Undeliverable}. */
+/**
+ * A message that expects a reply. If its target is gone, restarting, moved or full, the system replies with
+ * {@link Undeliverable}.
+ */
 export interface Request extends Message {
   readonly replyTo: ActorId
-  /** Unique among the asker's open requests; the reply carries it back. A uint32. */
+  /** A uint32 that is unique among the requester's open requests. The reply carries it back. */
   readonly correlation: number
 }
 
-/** A request before it says whom to answer. */
+/** A request without its `replyTo` and `correlation`. */
 export type RequestBody<R extends Request> = R extends Request ? Omit<R, 'replyTo' | 'correlation'> : never
 
 export interface Reply extends Message {
@@ -35,7 +39,9 @@ export function undeliverable (correlation: number, reason: Undeliverable['reaso
   return { kind: 'undeliverable', correlation, reason }
 }
 
-/** Delivered to an actor that called {@link Outbox.turnEnd}: all sockets and rings of this loop turn were read. */
+/**
+ * Delivered to an actor that called {@link Outbox.turnEnd}, after all sockets and rings of this loop turn were read.
+ */
 export interface TurnEnd extends Message {
   readonly kind: 'turn-end'
 }
@@ -43,44 +49,54 @@ export const turnEnd: TurnEnd = { kind: 'turn-end' }
 
 export type TimerId = number
 
-/** What sends an object literal names its type, so that the compiler checks it: `out.tell<Fetched>(to, { … })`. */
+/**
+ * An actor's means to send messages, set timers and start effects. A caller that sends an object literal names its
+ * type, so that the compiler checks it: `out.tell<Fetched>(to, { … })`.
+ */
 export interface Outbox extends EffectSink {
   readonly self: ActorId
-  /** Delivered after `receive` returns; order per sender and receiver is kept. Bytes inside are valid only inside the receiver's `receive`. */
+  /**
+   * Sends a message, which is delivered after `receive` returns. Order is kept per sender and receiver. Bytes in the
+   * message are valid only inside the receiver's `receive`.
+   */
   tell<M extends Message>(to: ActorId, message: NoInfer<M>): void
   /**
-   * Sends a question to which this actor gets the answer, or an {@link Undeliverable} 'expired' if none came within `deadlineMs`; an
-   * answer after that is dropped.
-   * @returns the correlation of the answer, above 0. No other open request of the actor has it, and none of its earlier incarnations
+   * Sends a request. This actor receives the reply, or an {@link Undeliverable} 'expired' if none arrives within
+   * `deadlineMs`. A later reply is dropped.
+   * @returns the correlation of the reply, above 0. It differs from those of the actor's other open requests, and from
+   *   those of its earlier incarnations
    */
   ask<M extends Request>(to: ActorId, body: NoInfer<RequestBody<M>>, deadlineMs: number): number
-  /** Delivers `message` to this actor after at least `delayMs`. It may be late; a restart forgets it. */
+  /** Delivers `message` to this actor after at least `delayMs`. The timer may fire late, and a restart cancels it. */
   timer<M extends Message>(delayMs: number, message: NoInfer<M>): TimerId
   /**
-   * Delivers `message` once, when the thread's clock next passes a multiple of `periodMs`. So what many actors do at the same pace they
-   * do in the same turn, and what they send leaves together.
+   * Delivers `message` once, when the thread's clock next passes a multiple of `periodMs`. Actors with the same period
+   * therefore run in the same turn, and their messages are sent together.
    */
   tick<M extends Message>(periodMs: number, message: NoInfer<M>): TimerId
-  /** Forgets a timer. One that was due in this turn may be on its way already, and comes. */
+  /** Cancels a timer. A timer that was due in this turn may already be in the mailbox, and is still delivered. */
   cancel(timer: TimerId): void
-  /** Asks for one {@link turnEnd} at the end of this loop turn; asking twice in a turn gives one. */
+  /** Requests one {@link turnEnd} at the end of this loop turn. Repeated calls in a turn have no further effect. */
   turnEnd(): void
   effect(effect: Effect): void
 }
 
 export interface Actor<M extends Message = Message> {
-  /** Called once, before the first `receive`: the place for first timers and tells. */
+  /** Called once before the first `receive`, to set initial timers and send initial messages. */
   started?(out: Outbox, now: number): void
   /** @param now monotonic milliseconds, the same for all messages of one turn */
   receive(message: M, out: Outbox, now: number): void
   /**
-   * The date was moved by hand, see `clock: 'manual'`: does what is due by it at once. It is called turn after turn, until no actor has
-   * anything left to do.
-   * @returns whether it did something that others may have to follow, or waits for something that it began
+   * Does the work that is due after the manual clock has moved; see `clock: 'manual'`. It is called in successive turns
+   * until no actor has work left.
+   * @returns whether the actor did something that may cause work for others, or is waiting for work that it started
    */
   followDate?(out: Outbox, now: number): boolean
-  /** False while something it took is on its way to an answer. A move waits a moment for it; what waits for others may go on waiting elsewhere. */
+  /**
+   * Returns false while the actor is working on a reply. A move waits briefly for that. Requests that wait for other
+   * parties need not count, because they can wait on the new thread.
+   */
   idle?(): boolean
-  /** Finishes what is in flight and gives up files and memory. Called once, after the last `receive`. */
+  /** Finishes the work in flight, and releases files and memory. Called once, after the last `receive`. */
   close?(): Promise<void>
 }

@@ -1,10 +1,11 @@
 /**
- * The open requests of one thread's actors: who asked whom, and until when. It answers the asker when the deadline passes
- * or when the asked actor crashed, moved or lost its thread, so actors need no bookkeeping for that.
+ * Tracks the open requests of one thread's actors, with requester, target and deadline. A request fails when its
+ * deadline passes, or when its target crashes, moves or loses its thread, so actors need no bookkeeping for that.
  *
- * Found by (asker, correlation) in an open-addressing table with linear probing, in typed arrays: opening and closing a
- * request allocates nothing. Nearly every request is answered long before its deadline, so deadlines are in no order: when
- * the earliest that was ever set has come, all open requests are looked at, and the next look is at the earliest of them.
+ * Requests are keyed by (requester, correlation) in an open-addressing table with linear probing. The table uses typed
+ * arrays, so opening and closing a request allocates nothing. Nearly every reply arrives long before its deadline, so
+ * deadlines are not sorted. When the earliest deadline set since the last scan has passed, all open requests are
+ * scanned, and the next scan is scheduled for the earliest remaining one.
  */
 import { assert } from '../base/assert.ts'
 import type { ActorId } from '../base/domain/ids.ts'
@@ -14,30 +15,32 @@ export type AskEnd = (requester: ActorId, correlation: number) => void
 
 export class Asks {
   readonly #max: number
-  /** By slot, as all that follow: 1 for one that holds an open request. */
+  /** 1 for each slot that holds an open request. The other per-request arrays are indexed by slot too. */
   readonly #open: Uint8Array
   readonly #deadlines: Float64Array
-  /** No deadline of an open request is earlier. */
+  /** A lower bound on the deadlines of all open requests. */
   #next = Infinity
-  /** Slot plus one at each place of the hash table, 0 for none. Twice as many places as slots. */
+  /**
+   * The hash table. Each element is a slot plus one, or 0 if empty. It has twice as many elements as there are slots.
+   */
   readonly #table: Int32Array
   readonly #mask: number
   readonly #requesters: Int32Array
   readonly #correlations: Uint32Array
   readonly #targets: Int32Array
   readonly #places: Int32Array
-  /** Slots given back, a stack. */
+  /** A stack of released slots. */
   readonly #free: Int32Array
   #freeCount = 0
-  /** Slots from here on were never used: their memory is not even touched. */
+  /** Slots from this index on were never used, so their memory is untouched. */
   #slotsUsed = 0
-  /** Requests that ended without an answer, oldest first: one that comes after all is dropped. */
+  /** The requests that ended without a reply, oldest first. A late reply to one of them is dropped. */
   readonly #late = new Set<number>()
   readonly #lateMax: number
 
   /**
-   * @param max      most open requests at once, a power of two
-   * @param lateMax  answers to come late that are remembered
+   * @param max      the maximum number of open requests, a power of two
+   * @param lateMax  the maximum number of failed requests that are remembered in order to drop their late replies
    */
   constructor (max: number, lateMax = 4096) {
     assert((max & (max - 1)) === 0, 'most open requests must be a power of two')
@@ -58,16 +61,16 @@ export class Asks {
     return this.#slotsUsed - this.#freeCount
   }
 
-  /** When {@link expire} is to be called next: no request expires sooner. */
+  /** The time at which {@link expire} must be called next. No request expires sooner. */
   get next (): number {
     return this.#next
   }
 
   /**
-   * Remembers a request.
+   * Registers a request.
    * @param place  the target's placement word when the request was sent
-   * @returns false when too many are open
-   * @throws AssertionError  the asker has an open request with this correlation: its defect
+   * @returns false if too many requests are open
+   * @throws AssertionError  the requester already has an open request with this correlation, which is a bug
    */
   open (requester: ActorId, correlation: number, target: ActorId, place: Place, deadline: number): boolean {
     if (this.count === this.#max) return false
@@ -91,18 +94,20 @@ export class Asks {
     return true
   }
 
-  /** Whether an answer with this correlation may come: to an open request, or too late to one that has ended. */
+  /** Returns whether a reply with this correlation may still arrive, for an open request or late for a failed one. */
   awaits (requester: ActorId, correlation: number): boolean {
     return this.#find(requester, correlation) >= 0 || this.#late.has(lateKey(requester, correlation))
   }
 
-  /** Takes note of an answer. Returns false when it comes after its request had ended: it must be dropped. */
+  /**
+   * Closes the request that a reply belongs to. Returns false if the request had failed, and the reply must be dropped.
+   */
   accept (requester: ActorId, correlation: number): boolean {
     if (this.count > 0 && this.settle(requester, correlation)) return true
     return this.#late.size === 0 || !this.#late.delete(lateKey(requester, correlation))
   }
 
-  /** Forgets a request because its answer is there. Returns false when it is not open. */
+  /** Closes a request. Returns false if it is not open. */
   settle (requester: ActorId, correlation: number): boolean {
     const at = this.#find(requester, correlation)
     if (at < 0) return false
@@ -113,7 +118,7 @@ export class Asks {
   /** Ends every request whose deadline has passed. */
   expire (now: number, end: AskEnd): void {
     if (now < this.#next) return
-    // Whoever is told may ask anew at once: that counts too.
+    // A requester may send a new request from the callback, and that deadline must count too.
     this.#next = Infinity
     this.#endAll(slot => this.#deadlines[slot]! <= now, end)
     for (let slot = 0; slot < this.#slotsUsed; slot++) {
@@ -121,7 +126,7 @@ export class Asks {
     }
   }
 
-  /** Ends every request to `target` that was sent before its placement got `version`. */
+  /** Ends every request to `target` that was sent before its placement reached `version`. */
   endTarget (target: ActorId, version: number, end: AskEnd): void {
     this.#endAll(slot => this.#targets[slot] === target && isOlderVersion(versionOf(this.#places[slot]!), version), end)
   }
@@ -136,7 +141,7 @@ export class Asks {
     this.#endAll(slot => this.#requesters[slot] === requester, () => {})
   }
 
-  /** Returns the request's place in the hash table, or -1. */
+  /** Returns the request's index in the hash table, or -1. */
   #find (requester: ActorId, correlation: number): number {
     for (
       let at = this.#hash(requester, correlation), found;
@@ -166,7 +171,7 @@ export class Asks {
   #close (slot: number, at: number): void {
     this.#open[slot] = 0
     this.#free[this.#freeCount++] = slot
-    // Closes the gap: moves back each later entry of the run that would not be found across it.
+    // Backward-shift deletion: move each later entry of the probe run into the gap if a lookup would otherwise miss it.
     let gap = at
     for (let next = (gap + 1) & this.#mask, found; (found = this.#table[next]!) !== 0; next = (next + 1) & this.#mask) {
       const home = this.#hash(this.#requesters[found - 1]!, this.#correlations[found - 1]!)
@@ -178,8 +183,8 @@ export class Asks {
   }
 
   #hash (requester: number, correlation: number): number {
-    // Correlations count up or use few low numbers again and again: they come to lie close together in the table, and in the
-    // processor's cache, but not side by side, as a run of places is walked whenever one of it is closed.
+    // Correlations count up, or reuse a few low numbers. The shift keeps them close together for the CPU cache, but not
+    // adjacent, because closing an entry walks the rest of its probe run.
     return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
   }
 }

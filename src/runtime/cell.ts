@@ -1,30 +1,33 @@
-/** What the actor system keeps for one actor: the actor itself across its incarnations, its mailbox, and the outbox it sees. */
+/** The actor system's record of one actor across its incarnations: the instance, its mailbox and its outbox. */
 import type { Effect, Message, Post } from '../base/effect.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import type { Actor, Outbox, TimerId } from './actor.ts'
 import { Mailbox } from './mailbox.ts'
 import { ActorState } from './placement.ts'
 
-/** What a factory is told about the actor that it makes. */
+/** The information that a factory gets about the actor it creates. */
 export interface ActorContext {
   readonly self: ActorId
   /**
-   * Counts the lives of the actor in this process, up by one or two each time. Correlations contain it: an answer meant for an
-   * earlier incarnation matches no open request of this one.
+   * The number of the actor's incarnation in this process, which rises by one or two each time. Correlations contain
+   * it, so a reply meant for an earlier incarnation matches no open request of this one.
    */
   readonly incarnation: number
-  /** Crashes and failed starts since the actor last ran well. */
+  /** The number of crashes and failed starts since the actor last ran stably. */
   readonly attempt: number
-  /** It has not run before in this process, here or on another thread. */
+  /** Whether the actor has never run in this process before, on any thread. */
   readonly fresh: boolean
 }
 
-/** What a factory throws when trying again would not help: its actor is given up. */
+/** Thrown by a factory when a retry would not help. The runtime then gives the actor up. */
 export class Unstartable extends Error {
   override name = 'Unstartable'
 }
 
-/** Makes an actor, reading what it needs first. May be called again after a crash; a rejection is tried again later, unless it is {@link Unstartable}. */
+/**
+ * Loads an actor's state and creates the actor. It may be called again after a crash. A failed call is retried later,
+ * unless the error is {@link Unstartable}.
+ */
 export type ActorFactory = (context: ActorContext) => Promise<Actor>
 
 /** The part of the actor system that outboxes reach. */
@@ -49,30 +52,30 @@ export class Cell implements Outbox {
   readonly mailbox: Mailbox<Message>
   readonly #host: CellHost
   actor: Actor | undefined
-  /** As in the placement table, and `moving` only on the thread that the actor leaves. */
+  /** The state as in the placement table, except that it is `moving` only on the thread that the actor leaves. */
   state: ActorState = ActorState.starting
-  /** Counted up at each crash and stop: results of effects of an earlier one are dropped. */
+  /** Incremented at each crash and stop. Results of effects from an earlier epoch are dropped. */
   effectEpoch = 0
   /** See {@link ActorContext.incarnation}. */
   incarnation = 0
-  /** Number of the newest request, from 1. */
+  /** The number of the newest request, starting at 1. */
   #request = 0
-  /** Crashes and failed starts in a row. */
+  /** The number of consecutive crashes and failed starts. */
   attempt = 0
-  /** When the present incarnation began to run. */
+  /** The time at which the current incarnation began to run. */
   runningSince = 0
-  /** In the run queue. */
+  /** Whether the cell is in the run queue. */
   queued = false
   wantsTurnEnd = false
-  /** Prevents the restart that is planned. */
+  /** Cancels the scheduled restart. */
   cancelRestart: (() => void) | undefined
-  /** The end of the last run of the factory: until then it may have files open. */
+  /** Resolves when the last call of the factory has finished. Until then the factory may have files open. */
   launching: Promise<void> | undefined
-  /** The end of the last `close`. */
+  /** Resolves when the last `close` has finished. */
   closing: Promise<void> | undefined
   /** Settles the promise that `start` returned. */
   onStarted: ((error?: Error) => void) | undefined
-  /** One per incarnation, shared by all its effects. */
+  /** Posts the result of an effect to the actor. All effects of one incarnation share this function. */
   post!: Post
 
   constructor (self: ActorId, factory: ActorFactory, host: CellHost, mailboxMax: number) {
@@ -90,11 +93,11 @@ export class Cell implements Outbox {
   }
 
   /**
-   * Returns the correlation that follows the last one. It comes again after a million requests, or two thousand lives.
+   * Returns the next correlation. A value repeats after a million requests or two thousand incarnations.
    *
    * ```
-   *  bit 30           20 19               0
-   *  | life (11 bits)   | request, from 1 |      a small integer, for V8 too
+   *  bit 30                20 19             0
+   *  | incarnation (11 bits) | request, from 1 |      31 bits, so V8 stores it as a small integer
    * ```
    */
   nextCorrelation (): number {

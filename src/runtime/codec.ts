@@ -1,6 +1,6 @@
 /**
- * How messages become frames. Hot kinds have a codec of their own, a fixed binary header followed by raw bytes;
- * every other message travels as MessagePack under code 0.
+ * Encodes messages as frames. Hot-path kinds have their own codec, a fixed binary header followed by raw bytes. All
+ * other messages are encoded as MessagePack under code 0.
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -8,10 +8,10 @@ import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { Memory } from './ring.ts'
 
 export const messagePackCode = 0
-/** Codes above belong to the runtime itself. */
+/** Higher codes are reserved for the runtime. */
 export const codeMax = 119
 
-/** Payloads of at least this size are written into memory that is used again: as garbage it would make V8 collect the whole heap for each few of them. */
+/** Payloads of at least this size use pooled buffers. As garbage, every few of them would trigger a full collection. */
 const reusedBytesMin = 256 * 1024
 const reusedBytesMax = 2 * 1024 * 1024
 const reusedMax = 4
@@ -20,18 +20,20 @@ export interface MessageCodec<M extends Message = Message> {
   readonly kind: M['kind']
   /** 1 to {@link codeMax}, the same on every thread. */
   readonly code: number
-  /** Exact bytes that {@link write} will write. */
+  /** Returns the exact number of bytes that {@link write} will write. */
   size(message: M): number
   /** Writes straight into the ring. Offsets are multiples of 8. */
   write(message: M, memory: Memory, offset: number): void
-  /** Makes the message again. Byte fields may be subarrays of `memory`: they are valid only inside the receiver's `receive`. */
+  /**
+   * Decodes a message. Byte fields may be subarrays of `memory`, and are valid only inside the receiver's `receive`.
+   */
   read(memory: Memory, offset: number, length: number): M
 }
 
 export class Codecs {
   readonly #byKind = new Map<string, MessageCodec>()
   readonly #byCode: (MessageCodec | undefined)[] = new Array(codeMax + 1).fill(undefined)
-  /** Memory of large payloads that were given back. */
+  /** The pool of released large buffers. */
   readonly #reused: Uint8Array[] = []
 
   constructor (codecs: readonly MessageCodec[] = []) {
@@ -43,12 +45,15 @@ export class Codecs {
     }
   }
 
-  /** The hand-written codec of a kind, if there is one. */
+  /** Returns the hand-written codec of a kind, if there is one. */
   of (kind: string): MessageCodec | undefined {
     return this.#byKind.get(kind)
   }
 
-  /** Returns the message's payload as bytes of its own: a copy, for messages that must wait. Whoever is done with it may {@link release} it. */
+  /**
+   * Encodes a message into its own buffer, for messages that must wait. The caller may {@link release} the buffer
+   * later.
+   */
   encode (message: Message): Uint8Array {
     const codec = this.#byKind.get(message.kind)
     if (codec === undefined) return encode(message)
@@ -58,7 +63,7 @@ export class Codecs {
     return bytes.length === size ? bytes : bytes.subarray(0, size)
   }
 
-  /** The bytes that {@link encode} returned are not used any more. */
+  /** Returns a buffer from {@link encode} to the pool. The caller must not use it afterwards. */
   release (bytes: Uint8Array): void {
     const size = bytes.buffer.byteLength
     if (size >= reusedBytesMin && size <= reusedBytesMax && this.#reused.length < reusedMax) {
@@ -66,7 +71,7 @@ export class Codecs {
     }
   }
 
-  /** Memory from its buffer's begin on, of `size` bytes or, if it may be used again, a few more. */
+  /** Returns `size` bytes at the start of their own ArrayBuffer. A pooled buffer may be larger. */
   #memory (size: number): Uint8Array {
     if (size < reusedBytesMin || size > reusedBytesMax) return Buffer.allocUnsafeSlow(size)
     const fits = this.#reused.findIndex(bytes => bytes.length >= size)

@@ -1,26 +1,28 @@
 /**
- * Admission by credit at the edge. Each target has a pool of credit, in requests and in bytes; whoever brings a request in
- * takes credit of all its targets or of none, and stops reading its socket when there is none. Credit goes back with the
- * answer. So what waits in mailboxes, rings and append buffers is bounded by the pools, and answers, disk completions and
- * timers find the room that was reserved when their request was admitted.
+ * Credit-based admission control in the network actor. Each target has a pool of credit, counted in requests and in
+ * bytes. A connection takes credit from all targets of a request or from none, and stops reading its socket when there
+ * is none. The reply returns the credit. The pools therefore bound what waits in mailboxes, rings and append buffers.
+ * Replies, disk completions and timers use the capacity that was reserved when their request was admitted.
  *
- * Who finds no credit waits in the queue of every target it needs. A newcomer never overtakes, so the one that has waited
- * longest stands first in all its queues and is served as soon as the credit is there: nothing starves, and as nothing is
- * held while waiting, nothing deadlocks.
+ * A request without credit waits in the queue of every target it needs. New requests never overtake, so the oldest
+ * waiter is first in all its queues and is served as soon as the credit is available. No request starves, and none
+ * deadlocks, because a waiter holds no credit.
  */
 import { assert } from '../base/assert.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 
 export interface CreditLimits {
-  /** Requests that one target may have at once from this edge. */
+  /** The maximum number of requests in flight from this network actor to one target. */
   readonly countMax: number
-  /** Bytes of them. A single larger request is admitted when the pool is untouched. */
+  /**
+   * The maximum total size of those requests. A single larger request is admitted when no credit of the pool is in use.
+   */
   readonly bytesMax: number
 }
 
 export interface CreditWanted {
   readonly target: ActorId
-  /** 0 wants nothing. */
+  /** 0 needs no credit. */
   readonly bytes: number
 }
 
@@ -49,7 +51,7 @@ class Pool {
 export class Credits {
   readonly #limits: CreditLimits
   readonly #pools = new Map<ActorId, Pool>()
-  /** Targets that got credit back while a waiter was being resumed. */
+  /** The targets whose waiters must be checked, because credit was returned or their queue has advanced. */
   readonly #touched = new Set<ActorId>()
   #resuming = false
 
@@ -57,7 +59,7 @@ export class Credits {
     this.#limits = limits
   }
 
-  /** Takes credit for one request. Returns false, and takes nothing, when there is none or others wait for it. */
+  /** Takes credit for one request. Returns false, and takes nothing, if there is too little or others are waiting. */
   take (target: ActorId, bytes: number): boolean {
     if (bytes === 0) return true
     const pool = this.#poolOf(target)
@@ -68,30 +70,30 @@ export class Credits {
     return true
   }
 
-  /** Takes credit of every target, or of none. A target may be named more than once. */
+  /** Takes credit from every target or from none. A target may appear more than once. */
   takeAll (wanted: readonly CreditWanted[]): boolean {
     for (let i = 0; i < wanted.length; i++) {
       if (this.take(wanted[i]!.target, wanted[i]!.bytes)) continue
-      // A request bigger than the pool by itself, on several batches of one target, would never be admitted piece by piece.
+      // A request whose batches for one target together exceed the pool would never be admitted piece by piece.
       while (--i >= 0) this.#return(wanted[i]!)
       return this.#takeOversized(wanted)
     }
     return true
   }
 
-  /** Gives credit of one request back and resumes whoever can go on. */
+  /** Returns the credit of one request, and resumes the waiters that can be admitted now. */
   give (target: ActorId, bytes: number): void {
     if (bytes === 0) return
     const pool = this.#poolOf(target)
     pool.give(bytes)
-    // A set that an entry enters and leaves with every answer would be made anew every few answers.
+    // Adding and deleting an entry for every reply would make the set reallocate every few replies.
     if (pool.waiters.length > 0) this.#touched.add(target)
     if (!this.#resuming && this.#touched.size > 0) this.#wake()
   }
 
   /**
-   * Calls back once, when the request can be admitted: take its credit inside of the callback, where nobody else can.
-   * Let each source wait once at a time: that is the bound of the queues.
+   * Calls `resume` once, when the request can be admitted. The callback must take the credit, which no other caller can
+   * take meanwhile. Each source must wait for only one request at a time, as that is what bounds the queues.
    */
   waitFor (target: ActorId, bytes: number, resume: () => void): void {
     this.waitForAll([{ target, bytes }], resume)
@@ -114,7 +116,7 @@ export class Credits {
       for (const target of this.#touched) {
         this.#touched.delete(target)
         const { waiters } = this.#poolOf(target)
-        // Once round at most: one that is resumed may queue up again at once.
+        // Make at most one pass, because a resumed waiter may queue again immediately.
         for (let left = waiters.length; left > 0 && waiters.length > 0 && this.#canResume(waiters[0]!); left--) {
           const waiter = waiters[0]!
           this.#dequeue(waiter)
@@ -136,7 +138,7 @@ export class Credits {
     return admitted
   }
 
-  /** Takes a waiter out of its queues. Those behind it on its other targets may be next there. */
+  /** Removes a waiter from its queues, which may unblock the waiters behind it at its other targets. */
   #dequeue (waiter: Waiter): void {
     for (const { target } of waiter.wanted) {
       const { waiters } = this.#poolOf(target)

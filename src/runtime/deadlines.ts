@@ -1,23 +1,23 @@
-/** All moments that an actor waits for, behind one of its timers: a thread has only so many. */
+/** Multiplexes all deadlines of an actor onto one timer, because the number of timers per thread is limited. */
 import { Heap } from '../base/collections/heap.ts'
 import type { Message, Outbox, TimerId } from './actor.ts'
 
-/** A delay above this does not fit the timers of the platform; the timer then fires early and is set again. */
+/** The longest delay that the platform's timers support. For a longer one, the timer fires early and is set again. */
 const delayMsMax = 0x7fffffff
 
 type ReplySink = Pick<Outbox, 'tell'>
 
-/** @typeParam Out  what is needed when it has passed */
+/** @typeParam Out  the outbox type that the callback needs */
 export class Deadline<Out = ReplySink> {
-  /** Names what waits for it. */
+  /** Identifies the owner of the deadline. */
   readonly key: string
-  /** Infinity: there is none. */
+  /** Infinity while the deadline is not set. */
   dueMs = Infinity
-  /** The time by which the heap orders it: at most `dueMs`. */
+  /** The time by which the heap orders the deadline. It is at most `dueMs`. */
   rank = Infinity
   /** Equal deadlines pass in no particular order. */
   readonly id = 0
-  /** -1 while it is not in the heap. */
+  /** The index in the heap, or -1 while the deadline is not in it. */
   place = -1
   readonly #passed: (out: Out, now: number) => void
 
@@ -38,7 +38,7 @@ export class Deadlines<Out = ReplySink> {
   #timer: TimerId = 0
   #armedMs = Infinity
 
-  /** @param message  comes when the earliest deadline is due */
+  /** @param message  is delivered to the actor when the earliest deadline is due */
   constructor (message: Message) {
     this.#message = message
   }
@@ -47,7 +47,10 @@ export class Deadlines<Out = ReplySink> {
     return this.#heap.count
   }
 
-  /** Moving it later, as each heartbeat does, costs nothing: it is looked at in its old place and moved then. */
+  /**
+   * Sets a deadline. Postponing one, as each heartbeat does, is free: it keeps its place in the heap, and is reinserted
+   * only when the old time comes.
+   */
   set (deadline: Deadline<Out>, dueMs: number): void {
     deadline.dueMs = dueMs
     if (deadline.place >= 0 && dueMs >= deadline.rank) return
@@ -61,7 +64,7 @@ export class Deadlines<Out = ReplySink> {
     this.#remove(deadline)
   }
 
-  /** Takes out one that is due. It keeps its moment until it is told that it has passed. */
+  /** Removes and returns a deadline that is due. It keeps its `dueMs` until its `pass` is called. */
   take (now: number): Deadline<Out> | undefined {
     for (let first = this.#heap.first; first !== undefined && first.rank <= now; first = this.#heap.first) {
       this.#remove(first)
@@ -71,7 +74,10 @@ export class Deadlines<Out = ReplySink> {
     return undefined
   }
 
-  /** The timer has come: perhaps late, twice, or one that was cancelled too late. @returns how late it came */
+  /**
+   * Notes that the timer has fired. It may fire late, twice, or after it was cancelled.
+   * @returns how late the timer fired
+   */
   fired (now: number): number {
     const lateMs = Math.max(0, now - this.#armedMs)
     if (now >= this.#armedMs) this.#armedMs = Infinity

@@ -1,13 +1,18 @@
 /**
- * How a thread sleeps until another has put something into one of its rings.
+ * Lets a thread sleep until another thread has written to one of its rings.
  *
- * Sleeper: read the bell, say 'sleeping', look for work once more, wait on the value read.
- * Ringer:  publish, set the mail flag, look at 'sleeping', and only then count the bell up and notify.
- * Both are sequentially consistent, so one of the two always sees the other.
+ * - The sleeper reads the bell, sets 'sleeping', checks for work once more, and waits on the value it read.
+ * - The ringer publishes, sets the mail flag, reads 'sleeping', and only if that is set increments the bell and
+ *   notifies.
+ *
+ * All of these accesses are sequentially consistent, so at least one of the two threads sees the other's write.
  */
 import { bellWord, sleepingWord } from './thread-words.ts'
 
-/** Wakes the thread that owns `words` if it sleeps; returns whether it did. Call after publishing. Cost while it is awake: one atomic load. */
+/**
+ * Wakes the thread that owns `words`, and returns whether it was asleep. Call it after publishing. If the thread is
+ * awake, this costs one atomic load.
+ */
 export function ringDoorbell (words: Int32Array): boolean {
   if (Atomics.load(words, sleepingWord) === 0) return false
   if (Atomics.compareExchange(words, sleepingWord, 1, 0) !== 1) return false
@@ -21,18 +26,21 @@ export class Doorbell {
   readonly #onRing: () => void
   readonly #settled = (): void => this.#wake()
   /**
-   * A pending waitAsync does not hold the event loop open, so a timer does; it also looks for work, should a notification
-   * ever be lost. waitAsync has a timeout of its own, but each one, also of a wait that was ended by a ring, wakes the thread
-   * when it runs out.
+   * A pending waitAsync does not keep the event loop alive, so this timer does. It also polls for work in case a
+   * notification is ever lost. The timeout of waitAsync is not used, because each such timeout wakes the thread when it
+   * expires, even if a ring has already ended the wait.
    */
   readonly #watch: NodeJS.Timeout
-  /** At most one: notify wakes the oldest waiter, so a second one would have its ring stolen by the first. */
+  /**
+   * Whether a wait is pending. There is at most one, because notify wakes the oldest waiter and a second would miss it.
+   */
   #waiterOutstanding = false
   #closed = false
 
   /**
-   * @param onRing  called some time after each ring, and now and then without one; it must lead to another {@link sleep}
-   * @param waitMs  no wait is unbounded: the thread looks for work this often, rung or not
+   * @param onRing  called some time after each ring, and periodically without one; it must lead to another
+   *   {@link sleep}
+   * @param waitMs  the interval at which the thread polls for work even without a ring, so that no wait is unbounded
    */
   constructor (words: Int32Array, onRing: () => void, waitMs: number) {
     this.#words = words
@@ -40,15 +48,15 @@ export class Doorbell {
     this.#watch = setInterval(onRing, waitMs)
   }
 
-  /** Says that this thread looks at its rings by itself now; ringers need not wake it. */
+  /** Signals that this thread is polling its rings, so that other threads need not wake it. */
   awake (): void {
     Atomics.store(this.#words, sleepingWord, 0)
   }
 
   /**
    * Goes to sleep unless there is work after all.
-   * @param hasWork  looks once more; called after 'sleeping' has been set
-   * @returns false when the thread must look at its rings again now
+   * @param hasWork  the final check for work, called after 'sleeping' has been set
+   * @returns false if the thread must poll its rings again now
    */
   sleep (hasWork: () => boolean): boolean {
     const bell = Atomics.load(this.#words, bellWord)
@@ -57,7 +65,7 @@ export class Doorbell {
       this.awake()
       return false
     }
-    // A waiter of an earlier sleep hears any later ring. One already rung but not yet settled calls onRing soon.
+    // The wait from an earlier sleep also receives later rings. If it was already notified, it calls onRing soon.
     if (this.#waiterOutstanding) return true
     const wait = Atomics.waitAsync(this.#words, bellWord, bell)
     if (!wait.async) {

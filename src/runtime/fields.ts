@@ -1,11 +1,11 @@
-/** For codecs of messages with texts and lists in them. */
+/** Helpers for the codecs of messages that contain strings and lists. */
 import { readText, writeText } from '../base/text/short-text.ts'
 import type { Memory } from './ring.ts'
 
-/** What {@link Fields.putText} takes. */
+/** Returns the number of bytes that {@link Fields.putText} writes. */
 export const textBytes = (text: string | null): number => 4 + (text === null ? 0 : Buffer.byteLength(text))
 
-/** Fields one behind the other; a text has its length before it, -1 for null. */
+/** Reads or writes consecutive fields. A string is prefixed with its length, which is -1 for null. */
 export class Fields {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -54,7 +54,7 @@ export class Fields {
     return length < 0 ? null : readText(this.#bytes, this.#next(length), length)
   }
 
-  /** A view of the memory. */
+  /** Returns a view of the memory, not a copy. */
   bytes (): Uint8Array {
     const length = this.int32()
     const start = this.#next(length)

@@ -1,12 +1,15 @@
 /**
- * Ends a thread whose heap is nearly full while it still can be ended alone: when V8 finds no room for an allocation of its
- * own, it ends the whole process. A thread that fills its heap within one turn is past this guard; Node's own limit or the
- * supervisor's watch for silence ends that one.
+ * Ends a thread whose heap is nearly full, before it takes the process down: V8 aborts the whole process when one of
+ * its internal allocations fails. The guard cannot catch a thread that fills its heap within one turn. Node's own
+ * limit, or the supervisor's watch for silent threads, ends such a thread.
  */
 import { getHeapStatistics } from 'node:v8'
 
 const everyMs = 20
-/** V8 collects before a heap has grown halfway from what is live to the limit, so more than this much is live for the most part. */
+/**
+ * V8 collects before a heap has grown halfway from its live size to the limit, so a heap above this share is mostly
+ * live.
+ */
 const shareMax = 0.8
 
 /** The size to which the heap of this thread may grow. */
@@ -21,14 +24,14 @@ export class HeapGuard {
   readonly #bytesMax: number
   #nextMs = 0
 
-  /** @param oldBytesMax  what V8 allows for objects that have lived a while; nearly all of a heap that fills up is of these */
+  /** @param oldBytesMax  V8's limit for the old generation, which holds nearly all of a heap that is filling up */
   constructor (oldBytesMax: number) {
     this.#bytesMax = oldBytesMax * shareMax
   }
 
   /**
-   * To be called at the end of each turn.
-   * @throws HeapFull  to be left to the event loop: an uncaught error ends a thread, and the supervisor replaces it
+   * Checks the heap size. Call it at the end of each turn.
+   * @throws HeapFull  must reach the event loop: the uncaught error ends the thread, and the supervisor replaces it
    */
   check (nowMs: number): void {
     if (nowMs < this.#nextMs) return

@@ -1,6 +1,7 @@
 /**
- * Messages for actors that are on their way to another thread. They wait here, encoded (a named copy: the bytes they point
- * to are borrowed), and go out in their order once the actor runs again. Bounded; what does not fit is refused.
+ * Holds the messages for actors that are moving to another thread, and releases them in order once the actor runs
+ * again. Messages are encoded, a deliberate copy, because the bytes they point to are borrowed. The total size is
+ * bounded, and messages that do not fit are rejected.
  */
 import type { Message } from '../base/effect.ts'
 import type { ActorId } from '../base/domain/ids.ts'
@@ -13,7 +14,7 @@ export interface HeldFrame {
 
 interface Queue {
   readonly frames: HeldFrame[]
-  /** When its senders are told that it takes too long. */
+  /** The time at which the held messages expire and are rejected. */
   readonly deadline: number
 }
 
@@ -43,7 +44,7 @@ export class HeldMessages {
     return this.#queues.has(to)
   }
 
-  /** Returns false when there is no room. */
+  /** Returns false if the size limit is reached. */
   push (to: ActorId, message: Message, now: number): boolean {
     if (this.#bytes >= this.#bytesMax) return false
     const frame = { code: this.#codecs.codeOf(message.kind), bytes: this.#codecs.encode(message) }
@@ -54,7 +55,7 @@ export class HeldMessages {
     return true
   }
 
-  /** Takes out the messages of every actor that `isReady` or that was waited for too long, oldest first. */
+  /** Removes and yields the messages of every actor that `isReady` or whose deadline has passed, oldest first. */
   *takeReady (
     now: number,
     isReady: (to: ActorId) => boolean

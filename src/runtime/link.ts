@@ -1,9 +1,9 @@
 /**
- * The two rings between this thread and another, and what waits in front of the outgoing one.
+ * The two rings between this thread and another, and the overflow queue of the outgoing ring.
  *
- * A frame's tag says for whom it is and how it is written: `code << 24 | actor id`. A payload above a quarter of the ring
- * goes in pieces, one after the other, which the receiver puts together in one buffer. While the outgoing ring is full,
- * frames wait in a bounded list; the thread never waits for the peer and goes on draining what comes in.
+ * A frame's tag holds its codec and recipient: `code << 24 | actor id`. A payload above a quarter of the ring is sent
+ * in consecutive pieces, which the receiver reassembles in one buffer. While the outgoing ring is full, frames wait in
+ * a bounded queue. The thread never blocks on the peer, and keeps draining the incoming ring.
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -14,7 +14,7 @@ import { Mailbox } from './mailbox.ts'
 import { memoryOf, RingReader, RingWriter, type Memory } from './ring.ts'
 import { mailWord } from './thread-words.ts'
 
-/** What the supervisor hands to a thread for each of its peers. */
+/** The shared memory that the supervisor gives a thread for each of its peers. */
 export interface LinkEnds {
   readonly thread: ThreadIndex
   readonly outgoing: SharedArrayBuffer
@@ -24,27 +24,27 @@ export interface LinkEnds {
 }
 
 export interface LinkLimits {
-  /** Largest message that may cross threads, and so the largest buffer for pieces. */
+  /** The size of the largest message that may cross threads, which also bounds the reassembly buffer. */
   readonly messageBytesMax: number
-  /** Bytes that may wait for a full ring before requests and plain tells are refused. */
+  /** The bytes that may wait for a full ring before requests and plain tells are rejected. */
   readonly waitingBytesMax: number
 }
 
-/** Frames stepped over per call of {@link Link.receive}: what one turn of the event loop may take from one peer. */
+/** The maximum number of frames per call of {@link Link.receive}, and so per peer and turn of the event loop. */
 const framesPerTurnMax = 4096
 const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
 const pieceCode = 121
 const firstPieceHeaderBytes = 8
-/** A buffer for pieces above this is given back after use. */
+/** A reassembly buffer above this size is freed after use. */
 const assemblyBytesKept = 2 << 20
 export const actorIdBits = 24
 
-/** A frame that found no room: its bytes are a copy. */
+/** A frame that waits for free space in the ring. Its bytes are a copy. */
 interface WaitingFrame {
   readonly tag: number
   readonly bytes: Uint8Array
-  /** Bytes that already went out as pieces. */
+  /** The number of bytes already sent as pieces. */
   sent: number
 }
 
@@ -59,21 +59,23 @@ export class Link {
   readonly #onSending: (link: Link) => void
   readonly #waiting = new Mailbox<WaitingFrame>(waitingFramesMax)
   framesSent = 0
-  /** Frames that found no room at once. */
+  /** The number of frames that had to wait for free space. */
   framesWaited = 0
-  /** Times the peer was asleep. */
+  /** The number of times that the peer had to be woken. */
   doorbellRings = 0
   #waitingBytes = 0
-  /** From a send until {@link settle} finds nothing left to do. */
+  /** True from a send until {@link settle} finds nothing left to do. */
   #sending = false
-  /** Frames were published, and the peer was not woken for them yet. */
+  /** Whether frames were published for which the peer has not been woken yet. */
   #needsWakeUp = false
   #assembly: Memory | undefined
   #assemblyTag = 0
   #assemblyBytes = 0
   #assembledBytes = 0
 
-  /** @param onSending  told when the link wants {@link publish} and {@link settle}; once, until it has settled */
+  /**
+   * @param onSending  called when the link needs {@link publish} and {@link settle}, and not again until it has settled
+   */
   constructor (ends: LinkEnds, codecs: Codecs, limits: LinkLimits, onSending: (link: Link) => void = () => {}) {
     this.#onSending = onSending
     this.thread = ends.thread
@@ -85,15 +87,15 @@ export class Link {
     this.#pieceBytesMax = this.#writer.capacity / 4
   }
 
-  /** Bytes of frames that wait for room in the outgoing ring. */
+  /** The size of the frames that wait for free space in the outgoing ring. */
   get waitingBytes (): number {
     return this.#waitingBytes
   }
 
   /**
-   * Writes a message into the outgoing ring, or lets it wait behind those that wait.
-   * @param reserved  its room was reserved when its request was admitted: it may always wait
-   * @returns false when it was refused for want of room, or because it is too large to cross at all
+   * Writes a message into the outgoing ring, or queues it behind the frames that are already waiting.
+   * @param reserved  capacity was reserved when the message's request was admitted, so `waitingBytesMax` does not apply
+   * @returns false if the message was rejected because the queue is full, or because it is too large to cross threads
    */
   send (to: ActorId, message: Message, reserved: boolean): boolean {
     const codec = this.#codecs.of(message.kind)
@@ -112,7 +114,10 @@ export class Link {
     return this.sendEncoded(to, codec?.code ?? 0, this.#codecs.encode(message))
   }
 
-  /** As {@link send}, of a payload from {@link Codecs.encode}. If taken, it is kept until it has gone out, and then given back. */
+  /**
+   * Like {@link send}, for a payload from {@link Codecs.encode}. The link keeps an accepted payload until it is sent,
+   * and then releases it.
+   */
   sendEncoded (to: ActorId, code: number, bytes: Uint8Array): boolean {
     if (bytes.length > this.#limits.messageBytesMax) return false
     const frame = { tag: (code << actorIdBits) | to, bytes, sent: 0 }
@@ -127,7 +132,10 @@ export class Link {
     return true
   }
 
-  /** Ends the batch: writes what waits as far as there is room and makes it visible. @returns whether the peer has something that it was not woken for */
+  /**
+   * Writes as many waiting frames as fit, and makes all written frames visible to the peer.
+   * @returns whether the peer has frames for which it has not been woken
+   */
   publish (): boolean {
     for (let frame; (frame = this.#waiting.peek()) !== undefined && this.#write(frame);) {
       this.#waiting.shift()
@@ -138,7 +146,10 @@ export class Link {
     return this.#needsWakeUp
   }
 
-  /** Wakes the peer for what was published, if it sleeps. Call after {@link publish}. @returns false while frames wait for room */
+  /**
+   * Wakes a sleeping peer for the published frames. Call it after {@link publish}.
+   * @returns false while frames wait for free space
+   */
   settle (): boolean {
     this.#ring()
     this.#sending = this.#waiting.count > 0
@@ -146,8 +157,8 @@ export class Link {
   }
 
   /**
-   * Hands over the messages that have come in, at most some thousand. Bytes in them are valid only inside `deliver`.
-   * @returns how many frames there were
+   * Delivers the incoming messages, at most a few thousand. Their bytes are valid only inside `deliver`.
+   * @returns the number of frames read
    */
   receive (deliver: (to: ActorId, message: Message) => void): number {
     const reader = this.#reader
@@ -174,11 +185,15 @@ export class Link {
     return this.#reader.hasNext()
   }
 
-  /** Whether a frame that waits to be sent could go on. If not, the peer rings when it gives room back: call it after saying 'sleeping'. */
+  /**
+   * Returns whether the first waiting frame now fits into the ring. If not, the peer rings the doorbell when it frees
+   * space. Call it after setting 'sleeping'.
+   */
   canGoOn (): boolean {
     const frame = this.#waiting.peek()
     if (frame === undefined) return false
-    // Not any earlier: the peer rings once for each wish, and a ring is lost on a thread that is awake.
+    // This must not happen earlier: the peer rings once per request for space, and a thread that is awake misses the
+    // ring.
     this.#writer.wantSpace()
     return this.#writer.hasCapacity(this.#nextPieceBytes(frame))
   }
@@ -188,7 +203,7 @@ export class Link {
     this.framesSent++
     this.#beginSending()
     if (this.#writer.unpublishedBytes < this.#pieceBytesMax) return
-    // Lets the peer begin while this turn still writes, and never fills the ring with what it cannot see.
+    // Publishing early lets the peer start during this turn, and keeps the ring from filling with invisible frames.
     this.#publishWritten()
     this.#ring()
   }
@@ -199,7 +214,10 @@ export class Link {
     this.#onSending(this)
   }
 
-  /** The flag comes after the frames: a peer that has cleared it before finds it set again. */
+  /**
+   * Publishes the frames and then sets the mail flag, so that a peer which has just cleared the flag finds it set
+   * again.
+   */
   #publishWritten (): void {
     if (!this.#writer.publish()) return
     Atomics.store(this.#peer, mailWord, 1)
@@ -215,7 +233,7 @@ export class Link {
     if (this.#reader.release()) ringDoorbell(this.#peer)
   }
 
-  /** Bytes of the next frame that carries (a part of) a waiting one. */
+  /** Returns the payload size of the next ring frame for a waiting frame: the whole frame, or one piece of it. */
   #nextPieceBytes (frame: WaitingFrame): number {
     if (frame.bytes.length <= this.#pieceBytesMax) return frame.bytes.length
     if (frame.sent === 0) return this.#pieceBytesMax
@@ -250,7 +268,7 @@ export class Link {
     return true
   }
 
-  /** Copies a piece to its place; hands the message over when it is complete. */
+  /** Copies a piece into the reassembly buffer, and delivers the message when it is complete. */
   #assemble (code: number, deliver: (to: ActorId, message: Message) => void): void {
     const { memory } = this.#reader
     let { offset, length } = this.#reader
@@ -267,7 +285,7 @@ export class Link {
     }
     const assembly = this.#assembly
     assert(assembly !== undefined && this.#assembledBytes + length <= this.#assemblyBytes, 'piece without its message')
-    // A named copy: a message larger than a quarter of the ring is put together here.
+    // A deliberate copy: a message larger than a quarter of the ring is reassembled here.
     assembly.bytes.set(memory.bytes.subarray(offset, offset + length), this.#assembledBytes)
     this.#assembledBytes += length
     if (this.#assembledBytes < this.#assemblyBytes) return

@@ -1,8 +1,9 @@
 /**
- * The links of a thread to all others, and when sleeping peers are woken.
+ * Manages a thread's links to all other threads, and decides when to wake sleeping peers.
  *
- * A turn in which nothing crosses threads reads one word, however many threads there are: the mail flag says whether a peer has
- * published something, and only links that have sent something are published. Decision 1 has the races of the flag.
+ * A turn without cross-thread traffic reads a single word, however many threads there are: the mail flag tells whether
+ * any peer has published, and only links that have sent something are published. The races on the flag are analysed in
+ * `docs/internals/decisions/0001-thread-per-core.md`.
  */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
@@ -11,7 +12,7 @@ import { Link, type LinkEnds, type LinkLimits } from './link.ts'
 import { mailWord } from './thread-words.ts'
 
 export interface LinksLimits extends LinkLimits {
-  /** Busy turns that a sleeping peer may have to wait to be woken. */
+  /** The maximum number of busy turns by which waking a sleeping peer may be delayed. */
   readonly ringDelayTurnsMax: number
 }
 
@@ -20,12 +21,12 @@ export class Links {
   readonly #words: Int32Array
   readonly #codecs: Codecs
   readonly #limits: LinksLimits
-  /** Those with frames to publish, frames that wait for room, or a peer to wake; in no order. */
+  /** The links with frames to publish, frames that wait for free space, or a peer to wake, in no particular order. */
   #sending: Link[] = []
-  /** Turns since something was published and its receivers were not woken yet. */
+  /** The number of turns for which published frames have waited for their receivers to be woken. */
   #turnsSinceWakeUp = 0
 
-  /** @param words  of this thread */
+  /** @param words  the shared words of this thread */
   constructor (words: Int32Array, codecs: Codecs, limits: LinksLimits) {
     this.#words = words
     this.#codecs = codecs
@@ -40,7 +41,7 @@ export class Links {
   connect (ends: LinkEnds): void {
     this.disconnect(ends.thread)
     this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link))
-    // The peer may have sent already, and its flag was cleared by a look at the other rings.
+    // The peer may have sent already, and a poll of the other rings may have cleared the flag that it set.
     Atomics.store(this.#words, mailWord, 1)
   }
 
@@ -49,12 +50,12 @@ export class Links {
     this.#sending = this.#sending.filter(link => link.thread !== thread)
   }
 
-  /** Whether a peer has something for this thread, or room for what waits. Called after the thread has said that it sleeps. */
+  /** Returns whether a peer has published frames, or freed space for waiting ones. Called after setting 'sleeping'. */
   hasWork (): boolean {
     return Atomics.load(this.#words, mailWord) === 1 || this.#sending.some(link => link.canGoOn())
   }
 
-  /** Whether peers wait to be woken: the thread must not sleep before. */
+  /** Whether peers still have to be woken. The thread must not sleep until they are. */
   get needsWakeUp (): boolean {
     return this.#turnsSinceWakeUp > 0
   }
@@ -68,12 +69,12 @@ export class Links {
     return this.#links.reduce((sum, link) => sum + (link === undefined ? 0 : count(link)), 0)
   }
 
-  /** Sends a message of the runtime's own to every peer; it uses reserved room. */
+  /** Sends a system message to every peer, using reserved capacity. */
   broadcast (to: ActorId, message: Message): void {
     for (const link of this.#links) link?.send(to, message, true)
   }
 
-  /** Hands over what has come in; returns how many frames. */
+  /** Delivers the incoming messages, and returns the number of frames read. */
   receive (deliver: (to: ActorId, message: Message) => void): number {
     if (Atomics.load(this.#words, mailWord) === 0) return 0
     Atomics.store(this.#words, mailWord, 0)
@@ -81,15 +82,15 @@ export class Links {
     for (const link of this.#links) {
       if (link === undefined || !link.hasIncoming) continue
       frames += link.receive(deliver)
-      // A turn takes only so much from one peer, who will not say again that there is more.
+      // A turn reads a limited number of frames per peer, and the peer will not set the flag again for the rest.
       if (link.hasIncoming) Atomics.store(this.#words, mailWord, 1)
     }
     return frames
   }
 
   /**
-   * Makes what was sent visible. Peers that are awake find it by themselves; waking one that sleeps costs more than a turn of
-   * ours, so while this thread has a lot to do (`busy`) the bell waits a few turns for more to be sent.
+   * Makes the sent frames visible. Peers that are awake find them by polling. Waking a sleeping peer costs more than a
+   * turn, so a `busy` thread delays the doorbell for a few turns to batch more frames.
    */
   publish (busy: boolean): void {
     const sending = this.#sending

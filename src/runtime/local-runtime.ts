@@ -1,4 +1,4 @@
-/** A program and all its actors on this thread, without workers: for embedding, tests and simulation. */
+/** Runs a program and all its actors on this thread, without workers, for embedding, tests and simulation. */
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorSystem } from './actor-system.ts'
 import { ActorNames } from './actor-names.ts'
@@ -20,7 +20,7 @@ export interface LocalRuntimeOptions<Init> {
 }
 
 const thread = 0 as ThreadIndex
-/** Whoever waits for the actors to follow the date is told after this that they are not done yet. */
+/** The time after which `followDate` fails if the actors are still busy. */
 const followMsMax = 60_000
 
 export class LocalRuntime implements Placer {
@@ -28,7 +28,7 @@ export class LocalRuntime implements Placer {
   readonly #names: ActorNames
   readonly #running: RunningProgram
   readonly #scheduler: Scheduler
-  /** Starts and stops of one name happen one after the other. */
+  /** The last operation queued for each name. It serializes the starts and stops of that name. */
   readonly #last = new Map<string, Promise<unknown>>()
   readonly #placed = new Set<string>()
 
@@ -42,7 +42,7 @@ export class LocalRuntime implements Placer {
   static async start<Init> (options: LocalRuntimeOptions<Init>): Promise<LocalRuntime> {
     const slots = options.actorsMax ?? actorsMax
     const scheduler = options.scheduler ?? nodeScheduler
-    // Filled below: the program may start actors while it is being opened.
+    // These fields are set below. The program may start actors while it is being opened.
     const late: { running?: RunningProgram, runtime?: LocalRuntime } = {}
     const system = new ActorSystem({
       thread,
@@ -95,8 +95,9 @@ export class LocalRuntime implements Placer {
   async move (): Promise<void> {}
 
   /**
-   * Resolves when the actors have done what is due by a date that was moved by hand: when a whole round of them had nothing to do.
-   * @throws Error  they are still at it after a minute, and go on
+   * Resolves when the actors have done the work that is due after the manual clock has moved, which is when none of
+   * them had work in a whole round.
+   * @throws Error  the actors are still busy after a minute; they continue their work
    */
   async followDate (): Promise<void> {
     const { clock } = this.#scheduler

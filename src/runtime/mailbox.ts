@@ -10,7 +10,7 @@ export class Mailbox<T> {
   #first = 0
   #count = 0
 
-  /** @param max  most items at once, a power of two */
+  /** @param max  the maximum number of items, a power of two */
   constructor (max: number, initial = 16) {
     assert((max & (max - 1)) === 0 && (initial & (initial - 1)) === 0, 'mailbox sizes are powers of two')
     this.max = max

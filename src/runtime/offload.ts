@@ -1,16 +1,19 @@
-/** The one home of piscina: pure CPU work off the reactor threads. The pool has no threads until there is work, and gives them up again. */
+/**
+ * Runs CPU-bound work off the reactor threads. This is the only module that uses piscina. The pool starts threads on
+ * demand and stops them when they are idle.
+ */
 import { Piscina } from 'piscina'
 import { entryUrl } from './thread.ts'
 
 export interface OffloadOptions {
   readonly threadsMax: number
-  /** Jobs that may wait; one more is refused. */
+  /** The maximum number of waiting jobs. Further jobs are rejected. */
   readonly queueMax: number
-  /** How long a thread without work is kept. */
+  /** How long an idle thread is kept. */
   readonly idleMs?: number
 }
 
-/** What the pool's thread is asked to call. */
+/** The function that a pool thread is to call, and its argument. */
 export interface OffloadJob {
   readonly moduleUrl: string
   readonly exportName: string
@@ -30,20 +33,20 @@ export class Offload {
     })
   }
 
-  /** Jobs that wait for a thread. */
+  /** The number of jobs that wait for a thread. */
   get waiting (): number {
     return this.#pool.queueSize
   }
 
   /**
-   * Calls an export of a module with `data` on another thread and returns its result, both copied as plain data.
-   * @throws what the function throws, or when too many jobs wait
+   * Calls an export of a module with `data` on another thread and returns its result. Both are copied as plain data.
+   * @throws the function's error, or an error if too many jobs are waiting
    */
   async run<R> (moduleUrl: string | URL, exportName: string, data: unknown): Promise<R> {
     return await this.#pool.run({ moduleUrl: String(moduleUrl), exportName, data }) as R
   }
 
-  /** Ends the threads; jobs still waiting are refused. */
+  /** Stops the threads, and rejects the jobs that are still waiting. */
   async close (): Promise<void> {
     await this.#pool.destroy()
   }

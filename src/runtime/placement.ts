@@ -1,27 +1,28 @@
 /**
- * Which thread runs each actor, in shared memory: one word per actor id, so a lookup is one atomic load.
+ * The shared-memory table of which thread runs each actor. It has one word per actor id, so a lookup is one atomic
+ * load.
  *
  * ```
  *  bit 31            12 11    8 7       0
  *  | version (20 bits) | state | thread |
  * ```
- * The supervisor writes a word while no thread runs the actor (free, moving, dead, after a thread's end);
- * between `starting` and the end, the actor's own thread writes it. Every write counts the version up.
+ * The supervisor writes a word while no thread runs the actor (free, moving, dead, or after its thread has exited).
+ * From `starting` until the actor ends, its own thread writes the word. Every write increments the version.
  */
 import { assert } from '../base/assert.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 
 export const ActorState = {
-  /** Nobody has this id. */
+  /** No actor has this id. */
   free: 0,
-  /** Its factory runs for the first time. */
+  /** The actor's factory is running for the first time. */
   starting: 1,
   running: 2,
-  /** On its way to another thread: senders hold what they have for it. */
+  /** The actor is moving to another thread, and senders hold their messages for it. */
   moving: 3,
-  /** It crashed, or its thread did; it comes back. */
+  /** The actor or its thread has crashed, and the actor will be restarted. */
   restarting: 4,
-  /** Stopped, or given up after too many crashes. */
+  /** The actor was stopped, or given up after too many crashes. */
   dead: 5
 } as const
 export type ActorState = typeof ActorState[keyof typeof ActorState]
@@ -46,7 +47,7 @@ export function versionOf (place: Place): number {
   return place >>> versionShift
 }
 
-/** Whether version `a` was written before `b`; versions run through 2^20. */
+/** Returns whether version `a` was written before `b`. Versions wrap around at 2^20. */
 export function isOlderVersion (a: number, b: number): boolean {
   return ((a - b) << versionShift) < 0
 }
@@ -68,12 +69,12 @@ export class Placement {
     return this.#words.length
   }
 
-  /** One atomic load. An id outside of the table is free. */
+  /** Returns an actor's word with one atomic load. An id outside the table is free. */
   lookup (id: ActorId): Place {
     return id < this.#words.length ? Atomics.load(this.#words, id) : ActorState.free
   }
 
-  /** Writes where the actor is and counts the version up. Returns the new word. */
+  /** Writes the actor's thread and state, and increments the version. Returns the new word. */
   set (id: ActorId, thread: ThreadIndex, state: ActorState): Place {
     assert(id >= 0 && id < this.#words.length, 'actor id out of range')
     assert(thread >= 0 && thread < threadsMax, 'thread index out of range')

@@ -13,7 +13,7 @@ export interface RingMeshOptions {
 export class RingMesh {
   readonly #options: RingMeshOptions
   readonly #words: SharedArrayBuffer[] = []
-  /** From thread `a` to thread `b` at `a * threads + b`. */
+  /** The ring from thread `a` to thread `b` is at index `a * threads + b`. */
   readonly #rings: SharedArrayBuffer[] = []
 
   constructor (options: RingMeshOptions) {
@@ -22,8 +22,8 @@ export class RingMesh {
   }
 
   /**
-   * Gives a thread new words and new rings to and from all others: the next generation. What was left in the old ones, and
-   * what a dying thread may still write there, is never looked at again.
+   * Gives a thread new words, and new rings to and from all other threads. The old ones are never read again, so
+   * leftover frames and late writes of a dying thread are harmless.
    */
   renew (thread: ThreadIndex): void {
     const { threads } = this.#options
@@ -39,7 +39,7 @@ export class RingMesh {
     return this.#words[thread]!
   }
 
-  /** What a thread needs to reach one other. */
+  /** Returns the shared memory that thread `own` needs to communicate with `other`. */
   endsOf (own: ThreadIndex, other: ThreadIndex): LinkEnds {
     const { threads } = this.#options
     return {

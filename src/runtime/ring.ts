@@ -1,22 +1,25 @@
 /**
- * A single-producer, single-consumer ring of frames in a SharedArrayBuffer: the only way from one reactor thread to another.
+ * A single-producer, single-consumer ring of frames in a SharedArrayBuffer. Rings are the only channel between reactor
+ * threads.
  *
  * ```
  *  byte 0        128       192       256                                             256 + capacity
  *   | head ......| tail ...| wanted .| frame | frame | (free) ...          | frame | wrap |
- *     consumer     producer   both     ^ tail & mask                         ^ head & mask
+ *     consumer     producer   both                   ^ tail & mask         ^ head & mask
  *
- *  frame:  int32 length | int32 tag | payload, padded to 8 bytes        wrap:  int32 -1, the rest of the ring is unused
+ *  frame:  int32 length | int32 tag | payload, padded to 8 bytes
+ *  wrap:   int32 -1, the rest of the ring is unused
  * ```
  *
- * Head and tail are 32-bit byte sequences that run through 2^32; they are compared with `(a - b) | 0`, never with `<`.
- * Each has its own cache line and one writer. The producer publishes its tail and the consumer its head once per batch.
+ * Head and tail are 32-bit byte counters that wrap around, so they are compared with `(a - b) | 0`, never with `<`.
+ * Each has its own cache line and one writer. The producer publishes its tail, and the consumer its head, once per
+ * batch.
  */
 import { assert } from '../base/assert.ts'
 
-/** Bytes with both ways to get at them: byte copies and typed fields. Offsets count from the start of `bytes`. */
+/** Two views of the same bytes, for copies and for typed fields. Offsets count from the start of `bytes`. */
 export interface Memory {
-  /** No Buffer, whose `slice` copies nothing: who keeps a part of these bytes relies on it. */
+  /** Never a Buffer, whose `slice` does not copy. Code that keeps a part of these bytes relies on `slice` copying. */
   readonly bytes: Uint8Array
   readonly view: DataView
 }
@@ -47,7 +50,7 @@ export function createRing (capacity: number, firstSequence = 0): SharedArrayBuf
   return shared
 }
 
-/** Views on any buffer, as codecs want them. */
+/** Returns the views that codecs need, for any buffer. */
 export function memoryOf (
   buffer: ArrayBufferLike,
   byteOffset = 0,
@@ -60,7 +63,7 @@ export function memoryOf (
 export class RingWriter {
   readonly memory: Memory
   readonly capacity: number
-  /** Largest payload that is certain to fit into an empty ring, wherever its tail stands. */
+  /** The largest payload that always fits into an empty ring, whatever the position of its tail. */
   readonly payloadBytesMax: number
   readonly #words: Int32Array
   readonly #mask: number
@@ -87,8 +90,8 @@ export class RingWriter {
   }
 
   /**
-   * Finds room for one payload and returns its offset in {@link memory}, or -1 when the ring is too full.
-   * Write exactly `bytes` bytes there, then {@link commit}. A reservation that is not committed is simply forgotten.
+   * Reserves space for one payload and returns its offset in {@link memory}, or -1 if the ring is too full. Write
+   * exactly `bytes` bytes there, then call {@link commit}. A reservation that is not committed is discarded.
    */
   reserve (bytes: number): number {
     assert(bytes <= this.payloadBytesMax, 'payload larger than half the ring')
@@ -133,7 +136,10 @@ export class RingWriter {
     return this.#hasFree(frameBytes <= untilEnd ? frameBytes : untilEnd + frameBytes)
   }
 
-  /** Asks the consumer to ring this producer's doorbell when it next gives space back. Look at {@link hasCapacity} once more afterwards. */
+  /**
+   * Asks the consumer to ring this producer's doorbell when it next frees space. Check {@link hasCapacity} once more
+   * afterwards.
+   */
   wantSpace (): void {
     Atomics.store(this.#words, spaceWantedWord, 1)
   }
@@ -170,7 +176,7 @@ export class RingReader {
     this.#tail = this.#head
   }
 
-  /** Steps to the next published frame. Its bytes stay in place until {@link release}. */
+  /** Advances to the next published frame. Its bytes stay valid until {@link release}. */
   next (): boolean {
     if (this.#head === this.#tail) {
       this.#tail = Atomics.load(this.#words, tailWord)
@@ -180,7 +186,7 @@ export class RingReader {
     let length = this.#words[(headerBytes + index) >> 2]!
     if (length === wrapMark) {
       this.#head = (this.#head + this.capacity - index) | 0
-      // A reservation that wrapped and was then given up leaves a mark with nothing behind it.
+      // A reservation that wrapped and was then abandoned leaves a wrap mark with no frame after it.
       if (this.#head === this.#tail) return false
       index = 0
       length = this.#words[headerBytes >> 2]!
@@ -194,19 +200,19 @@ export class RingReader {
     return true
   }
 
-  /** Whether a frame is waiting that {@link next} has not stepped to. */
+  /** Whether there is a published frame that {@link next} has not reached yet. */
   hasNext (): boolean {
     return this.#head !== this.#tail || this.#head !== Atomics.load(this.#words, tailWord)
   }
 
-  /** Bytes stepped over and not yet given back. */
+  /** The bytes that were read but not yet released. */
   get unreleasedBytes (): number {
     return (this.#head - this.#released) | 0
   }
 
   /**
-   * Gives the bytes of all frames stepped over back to the producer: no view on them may be used afterwards.
-   * @returns whether the producer asked to be told
+   * Releases the bytes of all frames read so far to the producer. No view of them may be used afterwards.
+   * @returns whether the producer asked to be woken
    */
   release (): boolean {
     if (this.#head === this.#released) return false

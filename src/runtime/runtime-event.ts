@@ -1,4 +1,4 @@
-/** What happens to actors and threads that somebody should hear about: the one source of the runtime's log lines and counters. */
+/** The notable events of actors and threads. They are the only source of the runtime's log lines and counters. */
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 
 export type RuntimeEvent =
@@ -12,7 +12,7 @@ export type RuntimeEvent =
   } |
   { readonly kind: 'actor-given-up', readonly actor: ActorId, readonly attempt: number, readonly error: Error } |
   { readonly kind: 'actor-close-failed', readonly actor: ActorId, readonly error: Error } |
-  /** Its files may still be open: on a thread of its own that thread ends, else everyone goes on waiting. */
+  /** The actor's files may still be open. A worker thread exits on this event; without workers, the wait continues. */
   { readonly kind: 'actor-close-late', readonly actor: ActorId, readonly closeMs: number } |
   { readonly kind: 'actor-lost', readonly actor: ActorId, readonly error: Error } |
   {
@@ -36,7 +36,7 @@ export type RuntimeEvent =
     readonly actors: number
   } |
   { readonly kind: 'thread-given-up', readonly thread: ThreadIndex, readonly attempt: number } |
-  /** While the threads end: how many actors are closed. */
+  /** Reports how many actors have closed so far during shutdown. */
   { readonly kind: 'actors-closed', readonly actors: number } |
   { readonly kind: 'memory-high', readonly rssBytes: number, readonly rssBytesMax: number }
 

@@ -1,7 +1,7 @@
 /**
- * V8 keeps the memory that a start took until there is a reason to collect it, which in a thread at rest may be never. Collecting
- * it once, to the last, gives some 5 MiB of each thread back to the machine. It takes up to a tenth of a second, so a thread
- * with work to do is left alone.
+ * Collects the garbage left from startup. V8 keeps that memory until it has a reason to collect, which an idle thread
+ * may never give it. One full collection returns about 5 MiB per thread to the system. It takes up to a tenth of a
+ * second, so it is not run on a busy thread.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -12,11 +12,11 @@ export function collectStartGarbage (): void {
   collect({ type: 'major', flavor: 'last-resort' })
 }
 
-/** In less than this share of its time a thread is at rest: heartbeats and timers take some. */
+/** A thread counts as idle below this utilization, which allows for heartbeats and timers. */
 const busyShare = 0.05
 const restMs = 5000
 
-/** Finds the first time that a thread has been at rest for a while. */
+/** Detects the first time that a thread has been idle for a while. */
 export class FirstRest {
   readonly #begins: () => void
   #restedMs = 0
@@ -25,7 +25,7 @@ export class FirstRest {
     this.#begins = begins
   }
 
-  /** @param utilization  how much of the time that has passed it was busy, 0 to 1 */
+  /** @param utilization  the share of the elapsed time in which the thread was busy, from 0 to 1 */
   passed (ms: number, utilization: number): void {
     if (this.#restedMs >= restMs) return
     this.#restedMs = utilization < busyShare ? this.#restedMs + ms : 0

@@ -1,10 +1,10 @@
 /**
- * Runs on the main thread and does nothing else: starts the reactor threads with a ring between each two, says where each
- * actor lives, watches the threads' beats and the process's memory, and replaces a thread that died.
+ * The supervisor is the only task of the main thread. It starts the reactor threads with rings between each pair,
+ * places actors on them, watches the threads' beats and the process's memory, and replaces threads that die.
  *
- * A thread that is silent for too long is named together with the actor it last ran, then terminated. When a worker has
- * exited, and not before (a write of it may still land), new rings take the place of the old ones at both ends, a new worker starts,
- * and its actors start on it.
+ * A thread that is silent for too long is reported together with the actor it last ran, and then terminated. It is
+ * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
+ * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
  */
 import type { ResourceLimits } from 'node:worker_threads'
 import { backOffMs } from '../base/back-off.ts'
@@ -20,24 +20,29 @@ import { CallExpired, Thread, ThreadGone, type RemoteControl, type ThreadEnd, ty
 import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 
 export const supervisorDefaults = {
-  /** Bytes of each ring, a power of two. There are threads × (threads - 1) of them, touched as they are used. */
+  /**
+   * The size of each ring, a power of two. There are threads × (threads - 1) rings, whose memory is touched on demand.
+   */
   ringBytes: 1 << 20,
   ringFirstSequence: 0,
-  /** A thread whose beat stands still for this long is terminated. */
+  /** A thread whose beat stops for this long is terminated. */
   silentMs: 5000,
-  /** Resident memory of the process above which it is reported, and silent threads are terminated four times sooner. */
+  /** Above this resident size, the process's memory is reported and silent threads are terminated four times sooner. */
   rssBytesMax: Infinity,
-  /** For control calls that are quick. */
+  /** The timeout for quick control calls. */
   callMs: 10_000,
-  /** For a terminated thread to end. Some loops never look whether they should: such a thread is reported as stuck. */
+  /**
+   * The time that a terminated thread has to exit. Some loops cannot be interrupted; such a thread is reported as
+   * stuck.
+   */
   terminateMs: 5000,
-  /** For opening a program on a thread. */
+  /** The timeout for opening the program on a thread. */
   openMs: 60_000,
-  /** For starting an actor, which may read a whole log first. */
+  /** The timeout for starting an actor, which may read a whole log first. */
   startMs: 600_000,
-  /** For an actor to leave a thread. One that takes longer costs the thread its life. */
+  /** The timeout for an actor to leave a thread. If it expires, the thread is terminated. */
   leaveMs: 30_000,
-  /** For the first step of stopping the threads. The second step ends after this long without an actor that closed. */
+  /** The timeout for the first step of shutdown. The second step is abandoned when no actor closes for this long. */
   closeMs: 8000,
   restartFirstMs: 50,
   restartMsMax: 5000,
@@ -52,9 +57,13 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
   /** URL of a module that exports a `program`. */
   readonly program: URL | string
-  /** Plain data for the program on each thread, or a promise of it: meanwhile the threads load the program. */
+  /**
+   * Plain data for the program on each thread, or a promise of it. The threads load the program while it is pending.
+   */
   readonly init: unknown
-  /** The network actor of each thread: it gets the thread's index as its id, and starts before all others. */
+  /**
+   * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
+   */
   readonly edge?: ActorSpec
   readonly actorsMax?: number
   readonly limits?: Partial<SystemLimits>
@@ -62,22 +71,22 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly onEvent?: OnRuntimeEvent
 }
 
-/** An actor as the supervisor knows it. */
+/** The supervisor's record of an actor. */
 interface Placed {
   readonly id: ActorId
   readonly spec: ActorSpec
-  /** Where it is was said, not chosen: it is no measure of how the others are spread. */
+  /** Whether the caller chose the thread. Such an actor does not count towards the thread's load. */
   readonly given: boolean
   thread: ThreadIndex
-  /** It is to end, and did not in time: until it has, nothing else may be started in its place. */
+  /** Whether the actor is being stopped. Until it has stopped, no other actor may start in its place. */
   ending: boolean
 }
 
-/** The place of a thread, filled by one worker after the other. */
+/** The state of one thread index, which successive workers fill. */
 interface Slot {
   readonly index: ThreadIndex
   thread: Thread | undefined
-  /** Takes actors and calls. */
+  /** Whether the thread accepts actors and calls. */
   running: boolean
   attempt: number
   runningSince: number
@@ -92,7 +101,7 @@ export class Supervisor implements Placer {
   readonly #mesh: RingMesh
   readonly #names: ActorNames
   readonly #placed = new Map<ActorId, Placed>()
-  /** Starts, moves and ends of one actor happen one after the other. */
+  /** The last operation queued for each actor. It serializes the starts, moves and stops of that actor. */
   readonly #last = new Map<ActorId, Promise<unknown>>()
   #init: unknown
   #watch: ThreadWatch | undefined
@@ -108,7 +117,10 @@ export class Supervisor implements Placer {
     this.#names = new ActorNames({ first: options.threads, max: slots })
   }
 
-  /** Starts all threads; resolves when their programs and network actors run. @throws when one of them cannot start */
+  /**
+   * Starts all threads, and resolves when their programs and network actors run.
+   * @throws if one of them cannot start
+   */
   static async start (options: SupervisorOptions): Promise<Supervisor> {
     if (!(options.threads >= 1 && options.threads <= threadsMax)) {
       throw new RangeError(`threads must be 1 to ${threadsMax}`)
@@ -141,7 +153,7 @@ export class Supervisor implements Placer {
       try {
         await this.#startActor(placed)
       } catch (error) {
-        // It may still be starting.
+        // The actor may still be starting.
         await this.#endActor(placed).catch(() => {})
         throw error
       }
@@ -149,7 +161,7 @@ export class Supervisor implements Placer {
     return id
   }
 
-  /** @throws CallExpired  it has not ended yet; asking again waits for the same end */
+  /** @throws CallExpired  the actor has not stopped yet; another call waits for the same stop */
   async remove (name: string): Promise<void> {
     const id = this.#names.find(name)
     if (id === undefined) return
@@ -171,7 +183,7 @@ export class Supervisor implements Placer {
     })
   }
 
-  /** Where an actor is placed now, if it is. */
+  /** Returns the thread on which an actor is placed, if any. */
   threadOf (name: string): ThreadIndex | undefined {
     const id = this.#names.find(name)
     return id === undefined ? undefined : this.#placed.get(id)?.thread
@@ -179,7 +191,7 @@ export class Supervisor implements Placer {
 
   // ---- Threads
 
-  /** What each running thread says of itself. A thread that does not answer in time is left out. */
+  /** Returns the statistics of each running thread. A thread that does not respond in time is omitted. */
   async stats (): Promise<ThreadStats[]> {
     const requested = this.#slots.filter(slot => slot.running).map(async ({ index }) => {
       return await this.#call(index, this.#options.callMs, control => control.stats()).catch(() => undefined)
@@ -191,7 +203,10 @@ export class Supervisor implements Placer {
     await this.#onAll(this.#options.callMs, control => control.setLogLevel(level))
   }
 
-  /** Stops in two steps, first draining everywhere, then closing everywhere. Threads that make no progress are terminated. @returns whether all actors have closed without an error */
+  /**
+   * Shuts down in two steps: first all threads drain, then all close. Threads that make no progress are terminated.
+   * @returns whether all actors have closed without an error
+   */
   async close (): Promise<boolean> {
     if (this.#closing) return false
     this.#closing = true
@@ -204,7 +219,7 @@ export class Supervisor implements Placer {
     return clean
   }
 
-  /** Closes all actors. This may take long, as each has files to sync, so only a period without progress ends it. */
+  /** Closes all actors. That may take long, as each has files to sync, so it times out only when progress stops. */
   async #closeActors (): Promise<boolean> {
     const { closeMs, startMs } = this.#options
     // The actors of a thread that is being replaced are not closed.
@@ -215,7 +230,7 @@ export class Supervisor implements Placer {
     )
     return await new Promise<boolean>(resolve => {
       let [closed, idleMs] = [-1, 0]
-      // Counts checks instead of time: while this thread did not run, it could not see progress.
+      // Count checks instead of elapsed time, because this thread cannot observe progress while it is stalled.
       const watch = setInterval(() => {
         const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
         idleMs = actors > closed ? 0 : idleMs + closeCheckMs
@@ -308,7 +323,7 @@ export class Supervisor implements Placer {
 
   // ---- Watching and replacing threads
 
-  /** Ends a thread wherever it is. Resolves when it has ended, or turned out to be stuck. */
+  /** Terminates a thread, whatever it is doing. Resolves when the thread has exited or turned out to be stuck. */
   async #terminate (thread: Thread): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     const stuck = new Promise<void>(resolve => {
@@ -322,7 +337,7 @@ export class Supervisor implements Placer {
     clearTimeout(timer)
   }
 
-  /** Says everywhere that a thread's actors cannot be reached, so that nobody waits for them. */
+  /** Marks a thread's actors as unreachable and disconnects its peers, so that no request waits for those actors. */
   #lose (slot: Slot): void {
     slot.running = false
     for (const placed of this.#placed.values()) {
@@ -346,7 +361,7 @@ export class Supervisor implements Placer {
     slot.thread = undefined
     if (this.#closing) return
     this.#onEvent({ kind: 'thread-exited', thread: slot.index, code, actor: thread.currentActor, error })
-    // A thread that dies while the first ones start is the caller's business: `start` fails.
+    // If a thread dies during the initial startup, `start` fails and its caller handles that.
     if (!this.#started) return
     if (systemClock.monotonicMs() - slot.runningSince >= this.#options.restartStableMs) slot.attempt = 0
     slot.attempt++
@@ -373,7 +388,7 @@ export class Supervisor implements Placer {
     this.#spawn(slot)
     const { thread } = slot
     const connected = this.#slots.map(async other => {
-      // One that is starting has its call wait until it listens; one that is dead gets the rings when it is replaced.
+      // A call to a starting thread waits until it listens. A dead thread gets the rings when it is replaced.
       if (other !== slot && other.thread !== undefined) {
         await other.thread.call(
           this.#options.openMs,
@@ -385,7 +400,7 @@ export class Supervisor implements Placer {
     await this.#open(slot)
     await this.#startEdge(slot)
     if (slot.thread !== thread) return
-    // From here on, who places an actor here starts it too.
+    // From here on, `place` itself starts the actors that it puts on this thread.
     this.#becomeRunning(slot)
     const actors = [...this.#placed.values()].filter(placed =>
       placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads
@@ -403,13 +418,19 @@ export class Supervisor implements Placer {
 
   // ---- Starting and moving actors
 
-  /** Starts an actor on its thread. While that is being replaced nothing is to be done: all its actors start with it. */
+  /**
+   * Starts an actor on its thread. Does nothing while the thread is being replaced, as the replacement starts all its
+   * actors.
+   */
   async #startActor ({ id, spec, thread }: Placed): Promise<void> {
     if (!this.#slots[thread]!.running) return
     await this.#call(thread, this.#options.startMs, control => control.start(id, spec)).catch(ignoreGone)
   }
 
-  /** Ends an actor on its thread. It is forgotten only when it has ended, or its thread has: while it opens or closes files, no other may. */
+  /**
+   * Stops an actor on its thread. The record is kept until the actor has stopped or its thread has exited, because no
+   * other incarnation may run while this one still opens or closes files.
+   */
   async #endActor (placed: Placed): Promise<void> {
     const { id, thread } = placed
     placed.ending = true
@@ -419,11 +440,11 @@ export class Supervisor implements Placer {
   }
 
   /**
-   * Ends an actor on its thread and starts it on another.
+   * Stops an actor on its thread and starts it on another.
    *
-   * Once its place says `moving`, every thread holds what it has for the actor, and says so with an end mark through its
-   * ring to the old thread. When all marks have come there, everything sent before has been received; the actor is closed,
-   * starts on the new thread, and the held messages go there.
+   * Once the placement table shows `moving`, every thread holds its messages for the actor, and sends an end mark
+   * through its ring to the old thread. When all marks have arrived, all earlier messages have been received. The actor
+   * then closes, starts on the new thread, and receives the held messages there.
    */
   async #moveActor (placed: Placed, to: ThreadIndex): Promise<void> {
     const { id, thread: from } = placed
@@ -431,8 +452,8 @@ export class Supervisor implements Placer {
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
     const marked = this.#slots.map(async ({ index, thread }) => {
-      // One that is just starting may be connected already, so its mark is waited for too. That of a thread that dies is not: the
-      // old thread hears of its death.
+      // A starting thread may be connected already, so its mark is needed too. The mark of a thread that dies is not
+      // needed, because the old thread learns of the death.
       if (thread !== undefined && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }
@@ -440,7 +461,7 @@ export class Supervisor implements Placer {
     try {
       await Promise.all([left, ...marked])
     } catch (error) {
-      // A thread that lost its actor half way is replaced, and the actor comes back with it.
+      // A thread on which the move got stuck is replaced, and the actor restarts with it.
       const { thread } = this.#slots[from]!
       if (error instanceof CallExpired && thread !== undefined) this.#terminate(thread)
       throw error
@@ -457,7 +478,8 @@ export class Supervisor implements Placer {
       if (!given) actors[thread]!++
       if (family !== undefined && spec.family === family) relatives[thread]!++
     }
-    // Busy threads count up to double. Idle actors count like busy ones, so this alone could put a whole topic on one thread.
+    // A busy thread counts up to double. Idle actors count like busy ones, so this measure alone could put a whole
+    // topic on one thread.
     const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
       relatives[a.index]! - relatives[b.index]! || load(a) - load(b)
@@ -491,7 +513,7 @@ export class Supervisor implements Placer {
   }
 }
 
-/** The end of a thread is dealt with where its exit is heard. */
+/** Ignores {@link ThreadGone}, because `#onExit` handles the exit of a thread. */
 function ignoreGone (error: unknown): void {
   if (!(error instanceof ThreadGone)) throw error
 }

@@ -1,20 +1,20 @@
-/** What the actor systems of a broker's threads tell each other. */
+/** The messages between the actor systems of a broker's threads. */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Undeliverable } from './actor.ts'
 import { ActorState } from './placement.ts'
 
-/** No actor has this id. */
+/** The address of the actor system itself. No actor has this id. */
 export const systemId = 0xffffff as ActorId
 
-/** Requests sent to the actor before `version` of its placement will not be answered. */
+/** Announces that requests sent to the actor before `version` of its placement will get no reply. */
 export interface ActorDown extends Message {
   readonly kind: 'actor-down'
   readonly actor: ActorId
   readonly version: number
   readonly reason: Undeliverable['reason']
 }
-/** Nothing that `from` sent to the actor before will follow: the actor leaves its thread. */
+/** Marks the end of the messages from thread `from` to an actor that is leaving the receiving thread. */
 export interface EndMark extends Message {
   readonly kind: 'end-mark'
   readonly actor: ActorId
@@ -26,7 +26,7 @@ export function endMark (actor: ActorId, from: ThreadIndex): EndMark {
   return { kind: 'end-mark', actor, from }
 }
 
-/** Why an actor in this state does not answer. */
+/** Returns the reason why a message to an actor in this state is undeliverable. */
 export function reasonOf (state: ActorState): Undeliverable['reason'] {
   switch (state) {
     case ActorState.starting:

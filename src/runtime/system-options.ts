@@ -1,4 +1,4 @@
-/** What an actor system can be told, and what it tells of itself. */
+/** The limits, options and statistics of an actor system. */
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 import type { LinkEnds } from './link.ts'
@@ -7,21 +7,27 @@ import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { Scheduler } from './scheduler.ts'
 
 export const systemLimits = {
-  /** Requests and plain tells that may wait in one mailbox; further ones are refused. */
+  /** A request is rejected when its target's mailbox already holds this many messages. */
   mailboxRequestsMax: 8192,
-  /** Everything in one mailbox. The difference is for replies, results and timers, which were admitted with what caused them. */
+  /**
+   * The capacity of a mailbox. The margin above `mailboxRequestsMax` is for replies, effect results and timers, which
+   * were admitted together with their cause.
+   */
   mailboxMax: 65_536,
   timersMax: 131_072,
   asksMax: 65_536,
-  /** Receives of one turn: more means that actors send each other messages without end. */
+  /** The maximum number of receives in one turn. More than this indicates an endless message loop. */
   receivesPerTurnMax: 1_000_000,
-  /** Rounds of turn ends in one turn: those who ask while others are told are told in the same turn, up to here. */
+  /**
+   * The maximum number of turn-end rounds per turn. An actor that requests a turn end during one round gets it in the
+   * next round.
+   */
   turnEndRoundsMax: 4,
-  /** Answers that came too late and are still to be dropped when they come. */
+  /** The maximum number of failed requests that are remembered in order to drop their late replies. */
   lateRepliesMax: 4096,
   heldBytesMax: 4 << 20,
   heldMs: 5000,
-  /** Longest sleep of a thread with rings; a doorbell ends it sooner. */
+  /** The longest sleep of a thread with rings. A doorbell ends the sleep sooner. */
   sleepMs: 1000,
   messageBytesMax: 128 << 20,
   waitingBytesMax: 24 << 20,
@@ -29,13 +35,13 @@ export const systemLimits = {
   restartMsMax: 5000,
   /** An actor that ran this long has recovered: its next crash counts as the first. */
   restartStableMs: 60_000,
-  /** At 5 s each this is days: a full disk may take that long to get room again. */
+  /** At 5 s per attempt this lasts for days, because a full disk may take that long to get free space again. */
   restartAttemptsMax: 100_000,
-  /** A thread whose turns follow each other within so much has a lot to do … */
+  /** A thread counts as busy when the gap between its turns is at most this long. */
   restMs: 0.1,
-  /** … and lets a sleeping peer wait for so many of them before it wakes it. */
+  /** The maximum number of turns by which a busy thread delays waking a sleeping peer. */
   ringDelayTurnsMax: 3,
-  /** How long an actor that moves may take to answer what it took. */
+  /** How long a moving actor may take to reply to the requests it has accepted. */
   settleMs: 1000,
   closeMs: 10_000
 }
@@ -46,29 +52,29 @@ export interface ActorSystemOptions {
   readonly placement?: Placement
   readonly codecs?: Codecs
   readonly scheduler?: Scheduler
-  /** This thread's shared words. Only needed where other threads ring or watch. */
+  /** This thread's shared words. They are needed only if other threads wake or watch this one. */
   readonly words?: SharedArrayBuffer
   readonly links?: readonly LinkEnds[]
   readonly limits?: Partial<SystemLimits>
   readonly onEvent?: OnRuntimeEvent
-  /** Called last in each turn, when everything is in order for the next: it may throw. */
+  /** Called last in each turn, when the system is ready for the next turn, so the callback may throw. */
   readonly onTurnEnd?: (now: number) => void
 }
 
-/** Counted from the start of the system. */
+/** The statistics of an actor system. Counters are totals since its start. */
 export interface SystemStats {
   readonly actors: number
   readonly turns: number
   readonly receives: number
   readonly framesReceived: number
   readonly framesSent: number
-  /** Frames that had to wait for room in a ring. */
+  /** The number of frames that had to wait for free space in a ring. */
   readonly framesWaited: number
-  /** Times another thread was asleep and had to be woken. */
+  /** The number of times that another thread was asleep and had to be woken. */
   readonly doorbellRings: number
-  /** Requests answered with Undeliverable because they could not be delivered. */
+  /** The number of requests that were rejected as undeliverable. */
   readonly rejected: number
-  /** Messages that nobody waits for and that could not be delivered. */
+  /** The number of undeliverable messages that expected no reply, and of late replies. */
   readonly dropped: number
   readonly crashes: number
   readonly openAsks: number

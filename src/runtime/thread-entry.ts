@@ -1,4 +1,4 @@
-/** The first module of a reactor thread. It has the compile cache from its environment. */
+/** The entry point of a reactor thread. The thread gets the compile cache through its environment. */
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
 import { serveThread } from './thread.ts'

@@ -1,16 +1,16 @@
-/** Looks whether the threads' beats go on, and how much memory the process has. */
+/** Watches the threads' beats and the memory use of the process. */
 import { systemClock } from '../base/clock.ts'
 import { residentBytes } from '../base/metrics/resident-memory.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { Thread } from './thread.ts'
 
 export interface ThreadWatchOptions {
-  /** A thread whose beat stands still for this long is silent. */
+  /** A thread whose beat stops for this long counts as silent. */
   readonly silentMs: number
-  /** Resident memory of the process above which it is reported, and silence is taken for one four times sooner. */
+  /** Above this resident size, the process's memory is reported and threads count as silent four times sooner. */
   readonly rssBytesMax: number
   readonly onEvent: OnRuntimeEvent
-  /** Those that should beat now. */
+  /** Returns the threads that should be beating now. */
   readonly threads: () => readonly Thread[]
   readonly onSilent: (thread: Thread) => void
 }
@@ -27,7 +27,7 @@ export class ThreadWatch {
   readonly #options: ThreadWatchOptions
   readonly #checkIntervalMs: number
   readonly #timer: NodeJS.Timeout
-  /** What each thread's beat was, and since when. */
+  /** The last beat seen of each thread, and the time since which it is unchanged. */
   #seen = new Map<Thread, { beat: number, since: number }>()
   #checkedAt = systemClock.monotonicMs()
   #memoryHigh = false
@@ -45,7 +45,7 @@ export class ThreadWatch {
   #check (): void {
     const { onEvent, onSilent, silentMs, threads } = this.#options
     const now = systemClock.monotonicMs()
-    // If this thread itself did not run for long, the beats it missed say nothing about the others.
+    // If this thread was stalled itself, an unchanged beat says nothing about the other threads.
     const late = now - this.#checkedAt > this.#checkIntervalMs * 2
     this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)

@@ -1,18 +1,23 @@
-/** The words that one thread shares with all others: its doorbell, and what the supervisor watches. Each on its own cache line. */
+/**
+ * The words that one thread shares with all others: its doorbell, and the values that the supervisor watches. The
+ * doorbell's words each have a cache line of their own.
+ */
 
-/** Rung by adding one; the value a sleeper waits on. Written by every other thread. */
+/** The value that a sleeping thread waits on. Any other thread rings the bell by incrementing it. */
 export const bellWord = 0
-/** 1 while the thread sleeps and must be woken. Set by its owner, cleared by whoever wakes it. */
+/** 1 while the thread sleeps and must be woken. The owner sets it, and the waking thread clears it. */
 export const sleepingWord = 32
-/** 1 when a ring may hold frames for the thread. Set by who has published some, cleared by the owner before it looks. */
+/** 1 when a ring may hold frames for the thread. Publishers set it, and the owner clears it before polling. */
 export const mailWord = 48
-/** Counts up while the thread's event loop turns. Written by its owner. */
+/** The beat, which the owner increments as long as its event loop runs. */
 export const beatWord = 64
-/** The actor whose `receive` runs now or ran last, -1 for none. Written by its owner without a fence: for log lines only. */
+/**
+ * The actor whose `receive` is running or ran last, or -1. The owner writes it without a fence, so it is only for logs.
+ */
 export const currentActorWord = 65
 /** Share of the last beat interval that the event loop was busy, in thousandths. Written by its owner. */
 export const utilizationWord = 66
-/** Counts the actors that the thread has closed while it ends. Written by its owner. */
+/** The number of actors that the thread has closed during shutdown. Written by its owner. */
 export const closedWord = 67
 
 const wordCount = 96

@@ -1,6 +1,6 @@
 /**
- * A reactor thread seen from both sides: {@link Thread} is the supervisor's handle, {@link serveThread} what runs inside.
- * The two talk over comlink, for control only; every call is raced against a deadline and the worker's end.
+ * Both sides of a reactor thread: {@link Thread} is the supervisor's handle, and {@link serveThread} runs inside the
+ * worker. They use comlink for control calls only. Every call is raced against a deadline and the worker's exit.
  */
 import * as Comlink from 'comlink'
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
@@ -19,10 +19,10 @@ import type { SystemLimits, SystemStats } from './system-options.ts'
 import { collectStartGarbage, FirstRest } from './start-garbage.ts'
 import { beatWord, closedWord, currentActorWord, utilizationWord } from './thread-words.ts'
 
-/** The package's types describe another module shape than the one Node loads. */
+/** The cast is needed because the package's types describe a different module shape from the one that Node loads. */
 const endpointOf = nodeEndpoint as unknown as (port: MessagePort | Worker) => Comlink.Endpoint
 
-/** What a thread gets to know when it begins. */
+/** The data that a thread receives at startup. */
 export interface ThreadInit {
   readonly thread: ThreadIndex
   readonly threads: number
@@ -44,11 +44,11 @@ export interface ThreadStats {
   readonly thread: ThreadIndex
   readonly system: SystemStats
   readonly heapUsedBytes: number
-  /** What the program adds. */
+  /** The program's own statistics. */
   readonly program: unknown
 }
 
-/** What the supervisor calls on a thread. */
+/** The methods that the supervisor calls on a thread. */
 export interface ThreadControl {
   /** Resolves when the program has been opened. `init` is plain data for it. */
   open(init: unknown): Promise<void>
@@ -67,12 +67,12 @@ export interface ThreadControl {
 
 export type RemoteControl = Comlink.Remote<ThreadControl>
 
-/** The thread of a call ended, or did so before. */
+/** The called thread exited before or during the call. */
 export class ThreadGone extends Error {
   override name = 'ThreadGone'
 }
 
-/** A call was not answered in time. */
+/** A call timed out. */
 export class CallExpired extends Error {
   override name = 'CallExpired'
 }
@@ -84,12 +84,12 @@ export interface ThreadEnd {
 
 export class Thread {
   readonly thread: ThreadIndex
-  /** Resolves when the worker has ended: nothing of it runs any more, and no write of it lands any more. */
+  /** Resolves when the worker has exited. After that none of its code runs, and none of its writes can land. */
   readonly exited: Promise<ThreadEnd>
   readonly #worker: Worker
   readonly #control: RemoteControl
   readonly #words: Int32Array
-  /** Ends the calls in flight. A set, as a promise raced again and again would remember every race. */
+  /** The callbacks that fail the calls in flight. Racing each call against one promise would retain every race. */
   readonly #callsInFlight = new Set<(error: Error) => void>()
   #gone = false
   #error: Error | undefined
@@ -102,7 +102,7 @@ export class Thread {
     // The ports must not keep a process alive whose worker has ended.
     port1.unref()
     const workerData: WorkerData = { ...init, placer: port2 }
-    // Through its environment the worker has the compile cache from its very first module on.
+    // The environment variable enables the compile cache for the worker's very first module.
     const compileCache = getCompileCacheDir()
     const env = compileCache === undefined ? process.env : { ...process.env, NODE_COMPILE_CACHE: dirname(compileCache) }
     this.#worker = new Worker(entryUrl('thread-entry'), {
@@ -125,7 +125,7 @@ export class Thread {
     }))
   }
 
-  /** Counts up as long as the thread's event loop turns. */
+  /** A counter that rises as long as the thread's event loop runs. */
   get beat (): number {
     return Atomics.load(this.#words, beatWord)
   }
@@ -135,7 +135,7 @@ export class Thread {
     return Atomics.load(this.#words, currentActorWord) as ActorId | -1
   }
 
-  /** How many actors the thread has closed while it ends. */
+  /** The number of actors that the thread has closed during shutdown. */
   get closedActors (): number {
     return Atomics.load(this.#words, closedWord)
   }
@@ -147,8 +147,8 @@ export class Thread {
 
   /**
    * Calls the thread.
-   * @throws ThreadGone  it ended before it answered
-   * @throws CallExpired  it did not answer within `deadlineMs`
+   * @throws ThreadGone  the thread exited before it responded
+   * @throws CallExpired  the thread did not respond within `deadlineMs`
    */
   async call<T> (deadlineMs: number, work: (control: RemoteControl) => Promise<T>): Promise<T> {
     if (this.#gone) throw new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error })
@@ -171,13 +171,13 @@ export class Thread {
     })
   }
 
-  /** Ends the thread wherever it is. What follows is told by {@link exited}. */
+  /** Terminates the thread, whatever it is doing. {@link exited} reports the result. */
   terminate (): void {
     this.#worker.terminate().catch(() => {})
   }
 }
 
-/** Runs inside the worker: opens the program and obeys the supervisor. */
+/** Runs inside the worker: loads the program and serves the supervisor's calls. */
 export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
   const { placer, ...init } = data as WorkerData
   const { program } = await import(init.program) as { program: Program }
@@ -194,7 +194,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     limits: init.limits,
     onEvent: event => {
       running?.onEvent?.(event)
-      // Only the end of the thread is certain to end what holds the actor's files; all its actors come back with another.
+      // Only ending the thread reliably releases the actor's files. All its actors restart on the replacement thread.
       if (event.kind === 'actor-close-late') {
         throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
       }
@@ -264,7 +264,7 @@ function actorControl (
   }
 }
 
-/** @throws when the program makes no such actors: a defect of whoever wrote the spec */
+/** @throws if the program has no factory for the spec's type, which is a bug in the caller */
 export function factoryOf (program: RunningProgram, spec: ActorSpec): Parameters<ActorSystem['start']>[1] {
   const factory = program.factories[spec.type]
   if (factory === undefined) throw new Error(`unknown actor type: ${spec.type}`)
@@ -302,7 +302,7 @@ async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {
   }
 }
 
-/** The URL of a sibling module, with this file's own ending: `.ts` from a checkout, `.js` when built. */
+/** Returns the URL of a sibling module, with this file's extension: `.ts` in a checkout, `.js` in a build. */
 export function entryUrl (name: string): URL {
   return new URL(`./${name}${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
 }

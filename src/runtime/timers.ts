@@ -1,4 +1,4 @@
-/** The timers of one thread's actors: bounded, in one heap, so that one timer of the event loop serves them all. */
+/** The timers of one thread's actors. They share one bounded heap, so that one event-loop timer serves them all. */
 import { assert } from '../base/assert.ts'
 import { IndexHeap, Places } from '../base/collections/index-heap.ts'
 import type { Message } from '../base/effect.ts'
@@ -14,16 +14,18 @@ export function nextTick (now: number, periodMs: number): number {
 export class Timers<Owner> {
   readonly #deadlines: number[] = []
   readonly #places = new Places()
-  /** Slots by deadline. It never shrinks, because the number of timers swings from turn to turn. */
+  /**
+   * The slots, ordered by deadline. The heap never shrinks, because the number of timers fluctuates from turn to turn.
+   */
   readonly #heap = new IndexHeap((a, b) => this.#deadlines[a]! < this.#deadlines[b]!, this.#places, Infinity)
   readonly #max: number
   readonly #owners: (Owner | undefined)[] = []
   readonly #messages: (Message | undefined)[] = []
-  /** Counted up each time a slot is given back, so that a TimerId kept too long cancels nothing. */
+  /** Each slot's use count, incremented on release, so that a stale TimerId cancels nothing. */
   readonly #uses: number[] = []
   readonly #free: number[] = []
 
-  /** @param max  most timers at once, below 2^20; one more is a defect of the actor that asks for it */
+  /** @param max  the maximum number of timers, below 2^20; exceeding it is a bug in the actor that sets the timer */
   constructor (max: number) {
     assert(max < 1 << slotBits, 'more timers than slots')
     this.#max = max
@@ -50,21 +52,21 @@ export class Timers<Owner> {
     return uses * (1 << slotBits) + slot
   }
 
-  /** Forgets a timer. One that fired or was cancelled before is left in peace. */
+  /** Cancels a timer. A timer that has already fired or been cancelled is ignored. */
   cancel (timer: TimerId, owner: Owner): void {
     const slot = timer % (1 << slotBits)
     if (this.#uses[slot] !== Math.floor(timer / (1 << slotBits)) || this.#owners[slot] !== owner) return
     this.#release(slot)
   }
 
-  /** Forgets all timers of an owner. Looks at every slot: for crashes and stops. */
+  /** Cancels all timers of an owner. It scans every slot, so it is meant only for crashes and stops. */
   cancelAll (owner: Owner): void {
     for (let slot = 0; slot < this.#owners.length; slot++) {
       if (this.#owners[slot] === owner) this.#release(slot)
     }
   }
 
-  /** Takes out every timer that is due and hands it over, earliest first. One added meanwhile waits for the next call. */
+  /** Removes and delivers the timers that are due, earliest first. A timer added meanwhile waits for the next call. */
   fire (now: number, deliver: (owner: Owner, message: Message) => void): void {
     for (let left = this.#heap.count; left > 0 && this.next <= now; left--) {
       const slot = this.#heap.first

@@ -1,29 +1,31 @@
 /**
- * A hierarchical timing wheel: it keeps (owner, row, due time) for millions of rows and hands out those that are due. The cost of an insert, a
- * cancel and a step of time does not depend on how many rows wait.
+ * A hierarchical timing wheel. It stores (owner, row, due time) for millions of rows, and delivers those that are due.
+ * The cost of an insert, a cancel and a time step does not depend on the number of waiting rows.
  *
- * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, a turn, cover as much time as one slot of the
- * next level. A ring has room for two turns: the present one and the next.
+ * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, called a turn, cover
+ * as much time as one slot of the next level. A ring holds two turns: the present one and the next.
  *
  * ```
  *  level  a slot holds   it reaches at least     present turn    next turn
  *    0        1 ms             256 ms          |...^######|##########|       ^ now: this slot is due
- *    1      256 ms               65 s          |..^#...#..|##...#....|       # the slot behind the present one
+ *    1      256 ms               65 s          |..^#...#..|##...#....|       # the slot after the present one
  *    2       65 s               4.6 h          |.....^....|...#......|         moves down, a few entries at a time
  *    3      4.6 h             49 days          |^.........|.#........|
  *    4     49 days           69 years          |.^........|..........|       later entries wait in its last slot
  * ```
- * An entry starts in the lowest ring that reaches its due time and moves down as that comes closer. A slot is emptied while time is still in the
- * slot before it, in pieces and only after everything that is due. So a slot with a million entries delays nobody.
+ * An entry starts in the lowest ring that reaches its due time, and cascades down as that time approaches. A slot is
+ * cascaded while the time is still in the slot before it, incrementally, and only after all due entries are delivered.
+ * A slot with a million entries therefore delays no delivery.
  *
- * The lowest slots are single milliseconds, as the times are: an entry is never early, not even by a part of a tick. Bitmaps of the slots in
- * use let time jump over 40 empty days in one step.
+ * The lowest slots are single milliseconds, the resolution of the due times, so an entry is never early, not even by a
+ * fraction of a tick. Bitmaps of the occupied slots let the wheel skip 40 empty days in one step.
  *
- * Heads of lists and entries share typed arrays. An entry takes 22 bytes: 14 for what the caller gave, 8 for the links of its list.
+ * List heads and entries share typed arrays, whose indexes are called places. An entry takes 22 bytes: 14 for the
+ * caller's data, and 8 for the links of its list.
  */
 import { assert } from '../base/assert.ts'
 
-/** Milliseconds that a slot of each level holds. */
+/** The milliseconds that one slot covers, for each level. */
 const widths = Float64Array.of(1, 2 ** 8, 2 ** 16, 2 ** 24, 2 ** 32)
 const top = widths.length - 1
 const ringBits = 9
@@ -31,51 +33,56 @@ const ringSlots = 1 << ringBits
 const ringMask = ringSlots - 1
 const wordsPerRing = ringSlots / 32
 
-/** Head of the list of entries that have no slot yet. Places below it are the heads of slots, places above it entries. */
+/**
+ * The head of the list of entries that have no slot yet. Lower places are the heads of slots, and higher ones entries.
+ */
 const loose = widths.length * ringSlots
 const placesMin = 4096
 const placeBytes = 22
 /** The wheel shrinks when it has this many places for each that is in use. */
 const sparseRatio = 4
-/** Stands for "no place", and marks free places in the links back. */
+/** Means "no place", and marks free places in `#previous`. */
 const free = -1
 const ownerMax = 0xffff
 
-/** Gets an entry that is due, which is no longer in the wheel. May insert and cancel others. */
+/** Receives a due entry, which has already left the wheel. The callback may insert and cancel other entries. */
 export type Visit = (owner: number, row: number) => void
 
 export interface TimingWheelStats {
   readonly tasks: number
   readonly slots: number
   readonly tickMs: number
-  /** Where time is in the lowest ring. */
+  /** The current slot of the lowest ring. */
   readonly currentSlot: number
   readonly bytes: number
 }
 
 export class TimingWheel {
-  /** Links of circular lists; free places are linked by `next` alone. */
+  /** The links of the circular lists. Free places are linked by `next` alone. */
   #next = new Int32Array(0)
   #previous = new Int32Array(0)
   #due = new Float64Array(0)
   #rows = new Uint32Array(0)
   #owners = new Uint16Array(0)
   #firstFree = free
-  /** Places from here on were never used. */
+  /** Places from this index on were never used. */
   #used = 0
   #count = 0
-  /** A bit for each slot that holds something. */
+  /** One bit for each occupied slot. */
   readonly #full = new Int32Array(widths.length * wordsPerRing)
-  /** For each level, a bit for each word of its slots that is not 0. */
+  /** For each level, one bit for each non-zero word of `#full`. */
   readonly #fullWords = new Int32Array(widths.length)
-  /** As {@link advance} was told last. */
+  /** The time passed to the last {@link advance}. */
   #now: number
-  /** How far the slots are done: all before it are empty. Behind `now` while something that is due is left. */
+  /**
+   * The time up to which the slots are processed: all earlier slots are empty. It trails `now` while due entries
+   * remain.
+   */
   #position = 0
-  /** The moment up to which each ring reaches from there; exclusive. */
+  /** The exclusive time up to which each ring reaches from `#position`. */
   readonly #ends = new Float64Array(widths.length)
 
-  /** @param now  whole milliseconds, by the clock that {@link advance} will go by */
+  /** @param now  whole milliseconds, on the clock that will be passed to {@link advance} */
   constructor (now: number) {
     assert(Number.isSafeInteger(now), 'times are whole milliseconds')
     this.#now = now
@@ -100,8 +107,9 @@ export class TimingWheel {
   /**
    * @param owner  0 to 65,535
    * @param row    a uint32
-   * @param due    whole milliseconds. If that is now or earlier, the next {@link advance} hands the entry out, even if time stands still
-   * @returns a handle for {@link cancel}; below 2^31
+   * @param due    whole milliseconds. If that is now or earlier, the next {@link advance} delivers the entry, even if
+   *   the time has not changed
+   * @returns a handle for {@link cancel}, below 2^31
    */
   insert (owner: number, row: number, due: number): number {
     assert(Number.isSafeInteger(due), 'times are whole milliseconds')
@@ -116,8 +124,8 @@ export class TimingWheel {
   }
 
   /**
-   * Removes an entry. A handle is used again after its entry has gone; owner and row tell whether it still means the same one.
-   * @returns false: the entry was handed out or cancelled before
+   * Removes an entry. Handles are reused, so `owner` and `row` verify that the handle still refers to the same entry.
+   * @returns false if the entry was already delivered or cancelled
    */
   cancel (handle: number, owner: number, row: number): boolean {
     const isEntry = handle > loose && handle < this.#used && this.#previous[handle] !== free
@@ -128,8 +136,8 @@ export class TimingWheel {
   }
 
   /**
-   * Removes the entries of owners who want none of them any more: looks at `max` places, from `from` on.
-   * @returns from where to go on; 0: that was all
+   * Removes the entries of departed owners. One call scans at most `max` places, starting at `from`.
+   * @returns the place at which to continue, or 0 if the scan is complete
    */
   removeOf (isGone: (owner: number) => boolean, from: number, max: number): number {
     const start = Math.max(from, loose + 1)
@@ -138,16 +146,16 @@ export class TimingWheel {
       if (this.#previous[entry] === free || !isGone(this.#owners[entry]!)) continue
       this.#unlink(entry)
       this.#release(entry)
-      // With the last entry all places are new.
+      // Releasing the last entry may have reset the arrays.
       if (this.#count === 0) return 0
     }
     return end < this.#used ? end : 0
   }
 
   /**
-   * Gives memory back if few of the places are in use, as after a burst that some entries outlive. Then all handles and
-   * the position of {@link removeOf} are void.
-   * @param max  it does nothing with more entries than this
+   * Frees memory if few places are in use, as when some entries outlive a burst. This invalidates all handles and the
+   * scan position of {@link removeOf}.
+   * @param max  the wheel does not shrink if it has more entries than this
    */
   shrink (max: number): void {
     if (this.#count > max || this.#next.length <= sparseRatio * (loose + this.#count)) return
@@ -166,12 +174,14 @@ export class TimingWheel {
   }
 
   /**
-   * Hands out entries with `due <= now`, earliest first; those that were late when they were inserted may come between others. Then it moves
-   * entries down. If {@link nextDue} is at or before `now` afterwards, there is more to do: call it again in the next turn.
+   * Delivers the entries with `due <= now`, earliest first, although entries that were overdue when inserted may come
+   * out of order. Then it cascades entries to lower levels. If {@link nextDue} is at or before `now` afterwards, work
+   * remains, and the caller should call again in the next turn.
    *
-   * @param now  whole milliseconds. It may jump ahead or back; after a jump back all entries get new slots, also in pieces
-   * @param max  how many entries it may hand out or move; from 1
-   * @returns false: it stopped at `max`, and entries that are due may be left
+   * @param now  whole milliseconds. It may jump in either direction; after a jump back, all entries are reassigned to
+   *   slots incrementally
+   * @param max  the maximum number of entries to deliver or move, at least 1
+   * @returns false if the call stopped at `max`, so that due entries may remain
    */
   advance (now: number, visit: Visit, max: number): boolean {
     assert(Number.isSafeInteger(now), 'times are whole milliseconds')
@@ -190,8 +200,8 @@ export class TimingWheel {
   }
 
   /**
-   * The moment at which {@link advance} has something to do next, for a timer: never later than the earliest due time, often earlier, as entries
-   * have to move down. Infinity: the wheel is empty.
+   * The next time at which {@link advance} has work, for setting a timer; Infinity if the wheel is empty. It is never
+   * later than the earliest due time, and often earlier, because entries have to cascade.
    */
   get nextDue (): number {
     if (this.#next[loose] !== loose) return this.#now
@@ -202,7 +212,7 @@ export class TimingWheel {
 
   // ---- time
 
-  /** Moves on to the next slot with entries and returns it. Undefined: that begins after `now`. */
+  /** Advances to the next occupied slot and returns it, or returns undefined if that slot begins after `now`. */
   #nextSlot (now: number): number | undefined {
     let first = Infinity
     let level = 0
@@ -215,7 +225,7 @@ export class TimingWheel {
     return slotOf(level, first / widths[level]!)
   }
 
-  /** Nothing is due any more: empties the slot behind the present one on each level. */
+  /** Cascades the slot after the present one on each level. Called when no due entries remain. */
   #moveAhead (now: number, max: number): void {
     this.#moveTo(now)
     let left = max
@@ -224,7 +234,7 @@ export class TimingWheel {
     }
   }
 
-  /** The clock was set back. Which slot is right depends on the position, so all entries need new ones. */
+  /** Handles a clock that was set back. An entry's slot depends on the position, so all entries need new slots. */
   #goBack (now: number): void {
     for (let slot = 0; slot < loose; slot++) {
       if (this.#next[slot] === slot) continue
@@ -248,7 +258,7 @@ export class TimingWheel {
 
   // ---- slots
 
-  /** Hands out the entries of a slot. @returns what is left of `max` */
+  /** Delivers the entries of a slot. @returns the unused part of `max` */
   #visitFrom (slot: number, visit: Visit, max: number): number {
     let left = max
     for (let entry; left > 0 && (entry = this.#next[slot]!) !== slot; left--) {
@@ -261,7 +271,7 @@ export class TimingWheel {
     return left
   }
 
-  /** Gives the entries of a list the slots that are right now. @returns what is left of `max` */
+  /** Moves the entries of a list to the slots that match the current position. @returns the unused part of `max` */
   #moveFrom (list: number, max: number): number {
     let left = max
     for (let entry; left > 0 && (entry = this.#next[list]!) !== list; left--) {
@@ -273,14 +283,14 @@ export class TimingWheel {
 
   /** Puts an entry into the lowest ring that reaches it. */
   #place (entry: number): void {
-    // What no ring reaches waits in the last slot of the highest, and what is late in the present one.
+    // An entry beyond all rings waits in the last slot of the highest ring, and an overdue one in the present slot.
     const due = Math.min(Math.max(this.#due[entry]!, this.#position), this.#ends[top]! - 1)
     let level = 0
     while (due >= this.#ends[level]!) level++
     this.#link(entry, slotOf(level, Math.floor(due / widths[level]!)))
   }
 
-  /** Number of a level's first slot with entries, counted from time 0; Infinity: there is none. */
+  /** Returns the number of a level's first occupied slot, counted from time 0, or Infinity if there is none. */
   #firstFull (level: number): number {
     const from = Math.floor(this.#position / widths[level]!)
     const start = from & ringMask
@@ -290,7 +300,7 @@ export class TimingWheel {
     if (bits === 0) {
       const words = this.#fullWords[level]!
       if (words === 0) return Infinity
-      // If no later word has entries, the ring goes on at its beginning.
+      // If no later word has entries, the search wraps around to the start of the ring.
       word = lowestBit(words & -2 << word || words)
       bits = this.#full[ring + word]!
     }
@@ -316,7 +326,7 @@ export class TimingWheel {
     const previous = this.#previous[entry]!
     const next = this.#next[entry]!
     this.#join(previous, next)
-    // Only the head of its list is left.
+    // The slot's bit is cleared only if nothing but the head of its list is left.
     if (previous !== next || next === loose) return
     const word = next >>> 5
     this.#full[word]! &= ~(1 << (next & 31))
@@ -336,7 +346,7 @@ export class TimingWheel {
     return this.#used++
   }
 
-  /** Frees the place of an entry that is in no list; with the last entry, all memory. */
+  /** Frees the place of an unlinked entry. After the last entry, the arrays shrink to their minimum size. */
   #release (entry: number): void {
     this.#next[entry] = this.#firstFree
     this.#previous[entry] = free

@@ -1,4 +1,7 @@
-/** Who asked for the end of this turn. The thread's network actor is told last, so that it writes what the others answer at their turn's end. */
+/**
+ * Tracks the actors that requested a message at the end of this turn. The thread's network actor is notified last, so
+ * that it can write the replies that the other actors send at their turn end.
+ */
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { Cell } from './cell.ts'
 
@@ -17,7 +20,7 @@ export class TurnEnds {
     return this.#requested.length === 0 && this.#edgeRequested === undefined
   }
 
-  /** Asking twice before being told is the same as asking once. */
+  /** Requests a turn end. Repeated requests before the notification count as one. */
   ask (cell: Cell): void {
     if (cell.wantsTurnEnd) return
     cell.wantsTurnEnd = true
@@ -25,7 +28,10 @@ export class TurnEnds {
     else this.#requested.push(cell)
   }
 
-  /** Tells everybody but the network actor; who asks meanwhile is told in the next round. Returns false when there is nobody. */
+  /**
+   * Notifies all requesting actors except the network actor. Requests made meanwhile go into the next round. Returns
+   * false if there was no actor to notify.
+   */
   tellRound (tell: (cell: Cell) => void): boolean {
     const requested = this.#requested
     if (requested.length === 0) return false

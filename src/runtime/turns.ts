@@ -1,4 +1,7 @@
-/** The loop turns of a thread: when one begins, what time it is in it, and the one timer that begins one when nothing comes from outside. */
+/**
+ * Schedules the loop turns of a thread. It keeps the time of the current turn, and the single timer that begins a turn
+ * when no external event does.
+ */
 import type { Scheduler } from './scheduler.ts'
 
 export class Turns {
@@ -12,7 +15,7 @@ export class Turns {
   #armedFor = Infinity
   #disarm: (() => void) | undefined
 
-  // Made once, so that no turn allocates a closure.
+  // This callback is created once, so that no turn allocates a closure.
   readonly #onArmed = (): void => {
     this.#armedFor = Infinity
     this.#disarm = undefined
@@ -20,8 +23,8 @@ export class Turns {
   }
 
   /**
-   * @param restMs  a turn that begins later than this after the last one's end has {@link rested}
-   * @param run     what a turn is: called after the callbacks of the sockets and files that are ready
+   * @param restMs  a turn that begins more than this after the end of the last one counts as {@link rested}
+   * @param run     runs the turn; called after the callbacks of the sockets and files that are ready
    * @param wake    called when the timer is due; it must lead to {@link begin}
    */
   constructor (scheduler: Scheduler, restMs: number, run: () => void, wake: () => void) {
@@ -42,7 +45,7 @@ export class Turns {
     return this.#now - this.#endedAt > this.#restMs
   }
 
-  /** The first thing of a turn: one reading of the clock, and its run is planned. Returns false when it has begun already. */
+  /** Begins a turn: reads the clock once and schedules `run`. Returns false if the turn has already begun. */
   begin (): boolean {
     if (this.#planned) return false
     this.#planned = true
@@ -56,7 +59,7 @@ export class Turns {
     this.#endedAt = this.#scheduler.clock.monotonicMs()
   }
 
-  /** Sees to it that a turn begins at `next`, or sooner. Called after {@link end}. */
+  /** Ensures that a turn begins at `next` or sooner. Called after {@link end}. */
   arm (next: number): void {
     if (next >= this.#armedFor) return
     this.#disarm?.()

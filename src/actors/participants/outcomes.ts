@@ -1,11 +1,12 @@
 /**
- * Finds out how transactions ended that are open in a partition, also of `__consumer_offsets`, where no marker tells: it was lost, or the
- * transaction's coordinator has forgotten it. Nobody here knows the transactional id, so all coordinators are asked for the identity that has written.
+ * Finds the outcome of transactions that are open in a partition, including one of `__consumer_offsets`, and whose
+ * marker does not arrive. The marker was lost, or the coordinator has forgotten the transaction. The partition does not
+ * know the transactional id, so it asks all coordinators about the producer id and epoch.
  *
  * ```
  *  find-outcome --> 16 coordinators --> one knows it: open, committed or aborted
- *                                   --> all are certain that they do not: it can only be aborted
- *                                   --> some did not answer: asked again another time
+ *                                   --> all confirm that they do not know it: it can only be aborted
+ *                                   --> some did not reply: the search is repeated later
  * ```
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -15,30 +16,30 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { OutcomeKnown } from '../transactions/messages.ts'
 
-/** That one partition looks for at a time, each with a question for every coordinator. */
+/** The maximum number of concurrent searches per partition. Each search sends a request to every coordinator. */
 const searchesMax = 100
 const replyTimeoutMs = 5000
 
-/** A transaction that has been open for so long hangs: no coordinator lets one last longer than 15 minutes. */
-export const hangingPace = { openMsMax: 16 * 60_000 } // less in simulations
+/** A transaction open for this long is hanging, because no coordinator allows more than 15 minutes. */
+export const hangingPace = { openMsMax: 16 * 60_000 } // shorter in simulations
 
-/** What the participant has open. */
+/** The participant's open transactions. */
 export interface OpenTransactions {
   openEpoch(producerId: number): number | undefined
-  /** A number that tells it from others of the same producer. */
+  /** Returns a number that distinguishes the open transaction from others of the same producer. */
   openFrom(producerId: number): number | undefined
 }
 
 interface Search {
   readonly producerId: number
   readonly epoch: number
-  /** See {@link OpenTransactions.openFrom}: by then the producer may have another one open. */
+  /** See {@link OpenTransactions.openFrom}. The producer may have another transaction open when the replies arrive. */
   readonly first: number
   failures: number
   isCertain: boolean
 }
 
-/** @param outcome  undefined: nobody knows the transaction any more */
+/** @param outcome  undefined if no coordinator knows the transaction any more */
 export type OutcomeFound = (
   producerId: number,
   epoch: number,
@@ -46,25 +47,28 @@ export type OutcomeFound = (
   out: Outbox,
   now: number
 ) => void
-/** The search was in vain: the transaction has ended meanwhile, or some coordinators did not answer. */
+/** Called when a search has no result: the transaction has ended meanwhile, or some coordinators did not reply. */
 export type NothingFound = (producerId: number, hasEnded: boolean, out: Outbox) => void
 
 export class Outcomes {
   readonly #leaders: ActorId
   readonly #found: OutcomeFound
   readonly #nothingFound: NothingFound
-  /** By producer. */
+  /** The searches in flight, by producer id. */
   readonly #searches = new Map<number, Search>()
   readonly #inFlight = new Map<number, Search>()
 
-  /** @param leaders  finds the coordinators: the network actor of this thread */
+  /** @param leaders  the network actor of this thread, which routes requests to the coordinators */
   constructor (leaders: ActorId, found: OutcomeFound, nothingFound: NothingFound = () => {}) {
     this.#leaders = leaders
     this.#found = found
     this.#nothingFound = nothingFound
   }
 
-  /** Asks about what the producer has open. @returns false: too many searches are under way, whoever needs it asks again */
+  /**
+   * Starts a search for the outcome of the producer's open transaction.
+   * @returns false if there is none, or if too many searches are in flight and the caller must retry later
+   */
   search (producerId: number, transactions: OpenTransactions, out: Outbox): boolean {
     if (this.#searches.has(producerId)) return true
     const [epoch, first] = [transactions.openEpoch(producerId), transactions.openFrom(producerId)]
@@ -86,7 +90,7 @@ export class Outcomes {
     return true
   }
 
-  /** @returns whether it was the answer to a question of this one */
+  /** @returns whether the reply belongs to a `find-outcome` request in flight */
   onReply (reply: Reply, transactions: OpenTransactions | undefined, out: Outbox, now: number): boolean {
     const search = this.#inFlight.get(reply.correlation)
     if (search === undefined) return false

@@ -1,26 +1,30 @@
 /**
- * Moves aborted ranges out of a partition's memory and snapshots, into files beside the segments that they touch: a partition that lives for
- * months may see millions.
+ * Moves aborted ranges out of a partition's memory and snapshots, into files beside the segments that they overlap. A
+ * partition that runs for months may accumulate millions of ranges.
  *
  * ```
  *  segment    | segment     | segment        | newest
  *  filed      | filed       | an open transaction begins here, and may still be aborted
  *                      5–9           in the files of both
  * ```
- * A file counts because the state names its segment. All markers in it were settled then, so they lie below each snapshot that names it, and a
- * cut that takes one of them takes these snapshots too.
+ * A file is valid only while the partition's state lists its segment. All of the file's markers were settled when the
+ * segment was listed, so they lie below every snapshot that lists it. A truncation that removes one of these markers
+ * therefore removes those snapshots too.
  */
 import type { EffectSink } from '../../base/effect.ts'
 import type { SegmentAborted } from '../../log/aborted-files.ts'
 import type { Log } from '../../log/log.ts'
 import type { Transactions } from './transactions.ts'
 
-/** With so many ranges in memory the newest segment ends, or small transactions would reach the limit before it is full. */
-export const filingPace = { rangesMax: 10_000 } // less in simulations
-/** Files that are written at a time. */
+/**
+ * The active segment is rolled when this many ranges are in memory. Otherwise small transactions would reach the limit
+ * on aborted ranges before the segment is full.
+ */
+export const filingPace = { rangesMax: 10_000 } // lower in simulations
+/** The maximum number of files that one call writes. */
 const filesMax = 10
 
-/** Goes on with it. Call it now and then: what one call asks for is there at a later one. */
+/** Advances the filing by one step. Call it periodically: a later call picks up the files that this call writes. */
 export function fileAborted (transactions: Transactions, log: Log, out: EffectSink): void {
   const { readableSegments: segments, closedEnd } = log
   const lastStableOffset = transactions.lastStableOffset(transactions.settledEnd)

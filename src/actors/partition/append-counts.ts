@@ -1,9 +1,12 @@
-/** Counts what a leader appends, and hands the sums over once a turn: metrics in shared memory are too slow to be updated by each request. */
+/**
+ * Counts a leader's appends and reports the sums once per turn, because metrics in shared memory are too slow to update
+ * for every request.
+ */
 export interface AppendMetrics {
-  /** As leader, in one turn. */
+  /** Reports the totals that the leader appended in one turn. */
   appended(batches: number, records: number, bytes: number): void
   duplicate(): void
-  /** Messages were left out that the topic has already. */
+  /** Reports records that deduplication dropped because the partition already has them. */
   repeated(records: number): void
 }
 

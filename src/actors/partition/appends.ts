@@ -1,10 +1,10 @@
 /**
- * Batches that clients append at the leader, from the request to its answer.
+ * Handles the batches that clients append at the leader, from request to reply.
  *
  * ```
- *  append -> check header, CRC, records --> transaction is known? -> check sequence -> replica.append -> turn-end: one group write
- *                                              | no        ^         -> durable -> high watermark -> appended
- *                                              v           |
+ *  append -> check header, CRC, records --> transaction is known? -> check sequence -> replica.append
+ *                                              | no        ^         -> turn-end: one group write
+ *                                              v           |         -> durable -> high watermark -> appended
  *                                            Joins: ask its coordinator
  * ```
  */
@@ -43,9 +43,9 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
   readonly check: BatchCheck
   readonly metrics: AppendMetrics & TransactionMetrics
   readonly limits: () => PartitionConfig
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** Bytes that may wait for the disk; more are refused with a retriable error. */
+  /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
   readonly pendingBytesMax: number
   /** See {@link ReturningProducers}. */
   readonly returningIdEnd?: number
@@ -56,7 +56,7 @@ export class Appends {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #counts: AppendCounts
-  /** With acks=all they wait for their commit, with acks=1 for the leader's own disk. */
+  /** Appends with acks=all wait for their commit in `#waiting`; those with acks=1 wait for the leader's own disk. */
   readonly #waiting = new WaitingAppends()
   readonly #waitingOwn = new WaitingAppends()
   readonly #joins: Joins
@@ -135,7 +135,10 @@ export class Appends {
     else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, replyOffset, replyTo, correlation, duplicateCount)
   }
 
-  /** Returns whether a batch that is out of order starts its producer's sequence here. Otherwise it is refused. */
+  /**
+   * Returns whether an out-of-order batch is accepted as the start of its producer's sequence in this partition. If
+   * not, this method rejects the batch.
+   */
   #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
     const id = producerIdOf(records, 0)
     // A producer of the newer transaction protocol starts each transaction at sequence 0.
@@ -148,7 +151,9 @@ export class Appends {
     return isAccepted
   }
 
-  /** What the batch has was stored before. If that is not committed yet, the answer waits for it. */
+  /**
+   * Replies to a batch whose records are already stored. If they are not committed yet, the reply waits for the commit.
+   */
   #respondStored (
     { acks, replyTo, correlation }: Append,
     { baseOffset, lastOffset }: { readonly baseOffset: number, readonly lastOffset: number },
@@ -164,7 +169,7 @@ export class Appends {
     this.#counts.endTurn()
   }
 
-  /** Why nothing can be written here; 0: it can. */
+  /** Returns the error code that explains why this replica cannot write, or 0 if it can. */
   writeProblem (): number {
     const { log, role } = this.#replica
     if (role !== 'leader') {
@@ -189,7 +194,7 @@ export class Appends {
     return this.#options.check.check(records, limits, now)
   }
 
-  /** Why the log takes no such batch now. */
+  /** Returns the error code that explains why the log cannot accept this batch now, or 0 if it can. */
   #logProblem (records: Uint8Array, acks: number, limits: PartitionConfig): number {
     const { placed, pending, pendingBytesMax } = this.#options
     const log = this.#replica.log
@@ -205,12 +210,12 @@ export class Appends {
       : ErrorCode.NONE
   }
 
-  /** @returns whether it was the answer of a transaction's coordinator */
+  /** @returns whether the reply belongs to a request that was sent to a transaction coordinator */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     return this.#joins.onReply(reply, out, now)
   }
 
-  /** Leader only: answers those whose batches are safe now. */
+  /** Leader only: acknowledges the appends whose batches now satisfy their `acks` setting. */
   acknowledge (out: Outbox): void {
     this.#out = out
     if (this.#waitingOwn.count > 0) this.#waitingOwn.take(this.#replica.log.durableEndOffset, this.#committed)
@@ -218,7 +223,7 @@ export class Appends {
     this.#out = undefined
   }
 
-  /** Exclusive: what acks=all may answer. */
+  /** The exclusive offset up to which appends with acks=all may be acknowledged. */
   get #acknowledgedEnd (): Offset {
     return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
   }
@@ -227,7 +232,7 @@ export class Appends {
     this.#respond(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
   }
 
-  /** What waits is gone or has an unknown outcome, and clients send it again. */
+  /** Fails all waiting appends. Their batches are lost or have an unknown outcome, so clients retry them. */
   deposed (out: Outbox): void {
     const fail = (replyTo: ActorId, correlation: number): void =>
       this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
@@ -241,7 +246,10 @@ export class Appends {
     this.#joins.close()
   }
 
-  /** The batch before this one is not in the log. @param confirmed  this leads, so that is true */
+  /**
+   * Rejects a batch whose predecessor is not in the log.
+   * @param confirmed  leadership is confirmed, so the gap in the sequence is real
+   */
   respondRejected ({ replyTo, correlation }: RejectedAppend, confirmed: boolean, out: Outbox): void {
     this.#respond(
       out,

@@ -1,13 +1,15 @@
 /**
- * What a leader looks at in a client's batch besides header and checksum: whether there are records in it, and of when they are.
+ * The leader's checks of a client's batch beyond header and checksum: whether its records are well-formed, and whether
+ * their timestamps are valid.
  *
- * The header's largest timestamp is by what records are found by time and retained. Some clients write it wrongly: kafkajs leaves out the
- * messages that bring no time of their own, librdkafka writes 0 for them. So it is worked out from the records and written anew, as
- * Kafka does, before the batch is stored: the same on every replica. Where a record has no time, that of its arrival counts.
+ * Lookups by time and retention use the header's maximum timestamp. Some clients write it incorrectly: kafkajs ignores
+ * messages without a timestamp of their own, and librdkafka writes 0 for them. Like Kafka, the leader therefore
+ * recomputes it from the records before storing the batch, so that all replicas have the same value. A record without a
+ * timestamp counts with its arrival time.
  *
  * ```
- *                usual times in its header            others
- *  uncompressed  the first 16 records are looked at   all records
+ *                recent timestamps in the header      other timestamps
+ *  uncompressed  the first 16 records are checked     all records
  *  compressed    the first batch, later one in 64     every batch
  * ```
  */
@@ -31,13 +33,21 @@ import {
 import { RecordScan } from '../../record/record-scan.ts'
 import type { PartitionConfig } from './messages.ts'
 
-/** Times in a header that are at most so old are usual, and believed: batches wait in their producers, and on the way. */
+/**
+ * Header timestamps up to this age count as recent and are trusted. The margin covers the time that batches spend in
+ * the producer and on the network.
+ */
 const freshMs = 60_000
-/** All records of a large batch together would cost as much as what else is done for it. */
+/**
+ * The number of records sampled per batch. Checking all records of a large batch would double the cost of appending it.
+ */
 const sampledRecordsMax = 16
-/** What a batch may unpack to here; of a larger one its header is all that is known. */
+/** The maximum decompressed size of a batch. For a larger batch only the header is checked. */
 const unpackedBytesMax = 16 * 1024 * 1024
-/** After as many sound batches in a row, so many are taken unopened. */
+/**
+ * The maximum number of compressed batches accepted without decompression between two checks. The interval doubles with
+ * each valid batch.
+ */
 const unopenedMax = 63
 
 type Limits = Pick<PartitionConfig, 'checkRecords' | 'timestampAfterMaxMs' | 'timestampBeforeMaxMs'>
@@ -45,26 +55,36 @@ type Limits = Pick<PartitionConfig, 'checkRecords' | 'timestampAfterMaxMs' | 'ti
 export class BatchCheck {
   readonly #wallMs: (now: number) => number
   readonly #scan = new RecordScan()
-  /** What the wall clock said last. It is asked again where that could change an answer: for one record each it would cost as much as all the rest. */
+  /**
+   * The last reading of the wall clock. The clock is read again only where that could change the result, because for
+   * single-record batches a reading costs as much as the rest of the check.
+   */
   #clockMs = -Infinity
-  /** Compressed batches to take unopened, now and after the next sound one. Nothing is taken for granted at first, nor after an unsound one. */
+  /**
+   * The number of compressed batches to accept without decompression: now, and after the next valid batch. Both are 0
+   * at the start and after an invalid batch.
+   */
   #unopened = 0
   #unopenedNext = 0
 
-  /** @param wallMs  wall clock at the monotonic moment `now` */
+  /** @param wallMs  returns the wall-clock time at the monotonic time `now` */
   constructor (wallMs: (now: number) => number) {
     this.#wallMs = wallMs
   }
 
-  /** Call it now and then: a clock that was ahead and is put right must not be believed for long. */
+  /**
+   * Refreshes the cached clock. Call it periodically, so that a reading from a clock that was ahead and has been
+   * corrected is soon replaced.
+   */
   readClock (now: number): void {
     this.#clockMs = this.#wallMs(now)
   }
 
   /**
-   * Returns why a client's batch is refused, if it is. Of one that is taken the header may be written anew, in place.
+   * Returns the error with which a client's batch is rejected, or `NONE`. The header of an accepted batch may be
+   * rewritten in place.
    *
-   * @param batch  passed `validateBatch`
+   * @param batch  has passed `validateBatch`
    */
   check (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     if (baseSequenceOf(batch, 0) < 0 && hasProducer(batch, 0)) return ErrorCode.INVALID_RECORD
@@ -85,13 +105,13 @@ export class BatchCheck {
       : ErrorCode.INVALID_RECORD
   }
 
-  /** Looks at a batch that is compressed, or is not a client's to write. */
+  /** Checks a batch that is compressed, or has attributes that clients must not set. */
   #checkOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     const codec = codecOf(batch, 0)
-    // Control batches and times of arrival are the broker's own.
+    // Only the broker may write control batches and log-append timestamps.
     if (codec > Codec.zstd || isControl(batch, 0) || isLogAppendTime(batch, 0)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
-    // Each record adds a byte or so even to the best compressed batch.
+    // Even with the best compression, each record adds about one byte to the batch.
     if (
       count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
       this.#hasRecentTimestamps(batch, limits, now)
@@ -102,7 +122,10 @@ export class BatchCheck {
     return this.#open(batch, codec, count, limits, now)
   }
 
-  /** Whether the header's times are those of a batch that was written just now. Only the records tell which is the oldest, where that has a limit. */
+  /**
+   * Returns whether the header's timestamps are those of a batch that was just produced. Returns false if the topic
+   * limits the age of records, because the header does not tell the oldest timestamp.
+   */
   #hasRecentTimestamps (
     batch: Uint8Array,
     { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits,
@@ -146,7 +169,10 @@ export class BatchCheck {
     return ErrorCode.NONE
   }
 
-  /** It is too large to be opened here: it may count what it surely can hold, and is as young as its arrival. */
+  /**
+   * Checks a batch that is too large to decompress. Its record count must fit into the decompression limit, and its
+   * maximum timestamp is raised to its arrival time.
+   */
   #checkUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
     this.readClock(now)
     if (count * recordBytesMin > unpackedBytesMax) return ErrorCode.INVALID_RECORD

@@ -1,6 +1,7 @@
 /**
- * How the hot messages between network actors and partitions look in a ring: a fixed header, then raw bytes.
- * Numbers are little-endian (what the machine does); offsets and positions are float64, exact for safe integers.
+ * The ring encoding of the hot-path messages between network actors and partitions: a fixed header, then raw bytes.
+ * Numbers are little-endian, the machine's byte order. Offsets and positions are float64, which is exact for safe
+ * integers.
  */
 import type { MessageCodec } from '../../runtime/codec.ts'
 import type { DelayProblem } from '../../base/domain/delay-problem.ts'
@@ -8,11 +9,16 @@ import type { ActorId, Offset, Term } from '../../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from '../../log/aborted-range.ts'
 import type { Append, Appended, Fetch, Fetched, Unwatch } from './messages.ts'
 
-/** Of {@link Append}. */
+/** The flag bits of an encoded {@link Append}. */
 const appendFlags = { delays: 1, prepares: 2, transaction: 4, adds: 8 } as const
 const idLengthShift = 16
 
-/** 0 replyTo u32 | 4 correlation u32 | 8 acks i32 | 12 flags u16 | 14 length of the transactional id u16 | 16 records … | transactional id */
+/**
+ * ```
+ * 0 replyTo u32 | 4 correlation u32 | 8 acks i32 | 12 flags u16 | 14 length of the transactional id u16
+ * 16 records … | transactional id
+ * ```
+ */
 const append: MessageCodec<Append> = {
   kind: 'append',
   code: 1,
@@ -49,7 +55,12 @@ const append: MessageCodec<Append> = {
   }
 }
 
-/** 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64, with a problem badRecord | 16 logAppendTimeMs f64 | 24 logStartOffset f64 | 32 duplicateCount u32 */
+/**
+ * ```
+ * 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64 (badRecord if there is a problem)
+ * 16 logAppendTimeMs f64 | 24 logStartOffset f64 | 32 duplicateCount u32
+ * ```
+ */
 const appended: MessageCodec<Appended> = {
   kind: 'appended',
   code: 2,
@@ -80,7 +91,12 @@ const appended: MessageCodec<Appended> = {
   }
 }
 
-/** 0 replyTo u32 | 4 correlation u32 | 8 offset f64 | 16 bytesMax f64 | 24 beyond f64 | 32 leaderEpoch i32 | 36 lastFetchedEpoch i32 | 40 flags u8 (bits: 1 replicaOk, 2 committedOnly) */
+/**
+ * ```
+ * 0 replyTo u32 | 4 correlation u32 | 8 offset f64 | 16 bytesMax f64 | 24 beyond f64 | 32 leaderEpoch i32
+ * 36 lastFetchedEpoch i32 | 40 flags u8 (bits: 1 replicaOk, 2 committedOnly)
+ * ```
+ */
 const fetch: MessageCodec<Fetch> = {
   kind: 'fetch',
   code: 3,
@@ -113,19 +129,21 @@ const hasPlan = 1
 const isHot = 2
 const isIndexed = 4
 const isDiverging = 8
-/** What was aborted stands in a file: the plan's list is null. */
+/** The aborted ranges are in a file, so the plan's `aborted` list is null. */
 const isAbortedOnFile = 16
 const fetchedBytes = 104
 const abortedBytes = 24
 
 /**
- * 0 correlation u32 | 4 errorCode i32 | 8 highWatermark f64 | 16 logStartOffset f64 | 24 flags u32 | 28 plan's fillerTerm i32, -1: none
- * 32 segmentBase f64 | 40 fileId f64 | 48 position f64 | 56 bytes f64 | 64 offset f64 | 72 endOffset f64 | 80 plan's highWatermark f64
- * 88 version f64 | 96 lastStableOffset f64 | 104 what is left out of the plan, for each producerId f64, first f64, marker f64 …
+ * ```
+ * 0 correlation u32 | 4 errorCode i32 | 8 highWatermark f64 | 16 logStartOffset f64 | 24 flags u32
+ * 28 plan's fillerTerm i32, -1: none | 32 segmentBase f64 | 40 fileId f64 | 48 position f64 | 56 bytes f64
+ * 64 offset f64 | 72 endOffset f64 | 80 plan's highWatermark f64 | 88 version f64 | 96 lastStableOffset f64
+ * 104 plan's aborted ranges, each: producerId f64, first f64, marker f64 …
+ * ```
+ * A reply with a diverging epoch has no plan, and holds `32 epoch f64 | 40 endOffset f64` instead.
  *
- * With a diverging epoch there is no plan: 32 epoch f64 | 40 endOffset f64
- *
- * A plan's bytes in the partition's memory do not cross threads: the reader finds them in the page cache.
+ * A plan's `memory` does not cross threads: the reader finds the same bytes in the page cache.
  */
 const fetched: MessageCodec<Fetched> = {
   kind: 'fetched',
@@ -198,7 +216,7 @@ const fetched: MessageCodec<Fetched> = {
           hot: (flags & isHot) !== 0,
           indexed: (flags & isIndexed) !== 0,
           version: view.getFloat64(offset + 88, true),
-          // Replicas read on their own threads.
+          // Reads for replication never cross threads, so this plan is for a client.
           visibleOnly: true,
           aborted: (flags & isAbortedOnFile) !== 0
             ? null

@@ -1,21 +1,26 @@
 /**
- * Refusals that a client takes for final: a fetch beyond the leader's log or a question about an epoch that has not begun, after which it
- * begins anew somewhere else, and a batch whose predecessor is not in that log, after which it gives up. They must be true, and a leader that has a successor which it has not heard of
- * does not know what the log holds. It asks the others first whether it still leads (Raft's read index); what it says after a majority
- * has said yes was true when the request came.
+ * Delays the rejections that a client treats as final until leadership is confirmed. After a fetch beyond the leader's
+ * log, or a request for an epoch that has not begun, a consumer resets its position. After a batch whose predecessor is
+ * not in the log, a producer gives up.
+ *
+ * These rejections must be correct, but a leader that was deposed without noticing does not know what the log holds.
+ * The leader therefore confirms its leadership with a majority first (Raft's ReadIndex). A rejection sent after that
+ * was correct when the request arrived.
  */
 import type { Outbox } from '../../runtime/actor.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Append, EpochEnd, Fetch } from './messages.ts'
 
-/** Of a batch only who sent it: its records are borrowed. */
+/** Only the sender of a rejected batch is kept, because its records are borrowed. */
 export type RejectedAppend = Pick<Append, 'kind' | 'replyTo' | 'correlation'>
 export type Rejected = Fetch | EpochEnd | RejectedAppend
-/** @param confirmed  this leads: nobody else can, or a majority has said so since the request came */
+/**
+ * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the request arrived
+ */
 export type RespondRejected = (rejected: Rejected, confirmed: boolean, out: Outbox) => void
 
-/** Requests that may wait for the confirmation. */
+/** The maximum number of requests that wait for the confirmation. */
 const waitingMax = 1000
 
 export class ConfirmedRejections {
@@ -44,12 +49,12 @@ export class ConfirmedRejections {
     this.#waiting.cancel(rejected => rejected.replyTo === replyTo && rejected.correlation === correlation)
   }
 
-  /** Leader only: answers those that came before a majority said that it leads. */
+  /** Leader only: responds to the requests that arrived before the latest confirmation of leadership. */
   advanced (out: Outbox): void {
     while (this.#waiting.hasReady()) this.#respond(this.#waiting.take(), true, out)
   }
 
-  /** This is no leader any more. */
+  /** Responds to all waiting requests as unconfirmed, because this replica no longer leads. */
   deposed (out: Outbox): void {
     for (const rejected of this.#waiting.clear()) this.#respond(rejected, false, out)
   }

@@ -1,26 +1,30 @@
 /**
- * Leaves out messages that the partition has already: `ringmq.dedup`. What it remembers comes from the log alone, as producers' sequences do,
- * so whoever leads next knows the same.
+ * Drops messages that the partition already has (`ringmq.dedup`). Like the producers' sequences, the table of known
+ * messages is derived from the log alone, so the next leader has the same table.
  *
  * ```
- *  client's batch   a b c     nothing is known: stored as it came
- *                   a b c     all are there: nothing is stored, and the answer is where `a` stands
+ *  client's batch   a b c     all are new: stored unchanged
+ *                   a b c     all are duplicates: nothing is stored, and the reply has the offset of `a`
  *                   c d a e   stored as  · d · e
  * ```
- * What could break it, and what happens then:
+ * Edge cases and their results:
  *
- * | sequence | result |
- * |---|---|
- * | a message comes again before the first is committed | It is found, because the table has what stands in the log, committed or not. Its answer waits until that is committed. |
- * | the leader is deposed before the first is committed | Both are answered with NOT_LEADER. The next leader stores the repetition if its log lacks the first. |
- * | the leader is deposed after it answered | The first was committed then, so it is in the log and in the table of whoever leads next. |
- * | the log is cut | The table is cut at the same offset. An older message with the same id counts again. |
- * | a restart between two snapshots | The table is restored, and the batches behind the snapshot are read again. |
- * | the clock is wrong | A message repeats another only if that is within the TTL both by the broker's clock and by the messages' own times. So one wrong clock makes a message be stored twice, not lost. |
- * | the table is full | The oldest messages are forgotten: if they come again, they are stored again. |
- * | an idempotent producer repeats messages in a new batch | A hidden batch takes its sequence, see `repeatedBatch`: the producer's next batch is in order on every replica. |
- * | an aborted transaction | Batches of transactions are neither compared nor remembered, so they hide nothing. |
- * | the batch cannot be opened, or unpacks to too much | It is stored as it came, and its messages are not remembered. |
+ * - A duplicate arrives before the original is committed. It is detected, because the table covers uncommitted entries
+ *   too. Its reply waits until the original is committed.
+ * - The leader is deposed before the original is committed. Both requests fail with NOT_LEADER. The next leader stores
+ *   the retry if its log lacks the original.
+ * - The leader is deposed after it replied. The original was committed, so it is in the next leader's log and table.
+ * - The log is truncated. The table is truncated at the same offset, and an older message with the same id becomes the
+ *   original again.
+ * - The broker restarts between two snapshots. The table is restored, and the batches after the snapshot are replayed.
+ * - A clock is wrong. A message is a duplicate only if the original is within the TTL by both the broker's clock and
+ *   the messages' timestamps. One wrong clock can therefore store a message twice, but cannot lose it.
+ * - The table is full. The oldest messages are evicted, and their duplicates are stored again.
+ * - An idempotent producer repeats messages in a new batch. A hidden batch consumes the sequence numbers (see
+ *   `repeatedBatch`), so the producer's next batch is in order on every replica.
+ * - A transaction is aborted. Transactional batches are neither compared nor remembered, so they suppress nothing.
+ * - The batch cannot be parsed, or is too large when decompressed. It is stored unchanged, and its messages are not
+ *   remembered.
  */
 import { Header } from '../../pending/header.ts'
 import { hash128 } from '../../base/encoding/murmur3.ts'
@@ -41,24 +45,26 @@ import { RecordError } from '../../record/records.ts'
 import { MessageTable } from './message-table.ts'
 
 const idName = new TextEncoder().encode('ringmq-id')
-/** What is left of a batch is stored uncompressed. */
+/** The maximum decompressed size of a batch. The records that remain after deduplication are stored uncompressed. */
 const unpackedBytesMax = 16 * 1024 * 1024
 
 export interface DedupConfig {
-  /** What makes two messages the same: the header `ringmq-id`, or key and value. */
+  /** Identifies a message either by its header `ringmq-id`, or by its key and value. */
   readonly by: 'id' | 'content'
   readonly ttlMs: number
-  /** Messages that are remembered. */
+  /** The maximum number of messages to remember. */
   readonly messagesMax: number
 }
 
-/** What becomes of a batch with messages that are there already. */
+/** The result for a batch that contains duplicates. */
 export interface Repeated {
-  /** Messages that are left out. */
+  /** The number of dropped messages. */
   readonly count: number
-  /** To be stored in place of the client's batch; undefined: nothing. */
+  /** The batch to store in place of the client's, or undefined if nothing is stored. */
   readonly batch: Uint8Array | undefined
-  /** When all are left out: where the first of them stands, and the last one. */
+  /**
+   * Set if all messages are duplicates: the offset of the first one's original, and the highest offset of any original.
+   */
   readonly original: { readonly baseOffset: number, readonly lastOffset: number } | undefined
 }
 
@@ -68,11 +74,14 @@ export class Deduplication {
   #config: DedupConfig
   #table: MessageTable
   readonly #hash = new Uint32Array(4)
-  /** Of the records that are read. */
+  /** A view of the records that are being read. */
   #view: DataView = new DataView(new ArrayBuffer(0))
   readonly #parts = new RecordParts()
   readonly #header = new Header()
-  /** Of the batch that was read last: the records that are no repetitions, by their begin and end, and the time of the youngest. */
+  /**
+   * The start and end positions of the non-duplicate records in the batch that was read last. The next field holds
+   * their newest timestamp.
+   */
   readonly #kept: number[] = []
   #youngestMs = -1
   #firstOffset = -1
@@ -97,8 +106,9 @@ export class Deduplication {
   }
 
   /**
-   * Says which messages of a client's batch are there already, and remembers the others: what comes of it must be appended at `offset` at once.
-   * @returns undefined: none is, and the batch is to be stored as it came
+   * Finds the duplicates in a client's batch and remembers its other messages. The caller must append the resulting
+   * batch at `offset` immediately.
+   * @returns undefined if there are no duplicates, and the batch is to be stored unchanged
    */
   take (batch: Uint8Array, offset: number, nowMs: number): Repeated | undefined {
     const payload = this.#read(batch, offset, nowMs)
@@ -113,13 +123,13 @@ export class Deduplication {
       }
     }
     const rest = frameKept(batch, payload, this.#kept, this.#youngestMs)
-    // As followers read it: the last record may stand elsewhere now.
+    // Remember the rewritten batch as followers will read it, because its last record may have a different offset now.
     this.#table.truncate(offset)
     this.remember(rest, offset)
     return { count, batch: rest, original: undefined }
   }
 
-  /** A batch for readers stands in the log. */
+  /** Remembers the messages of a consumer-visible batch that is in the log. */
   remember (batch: Uint8Array, offset: number): void {
     if (!isTransactional(batch, 0)) this.#read(batch, offset, undefined)
   }
@@ -128,18 +138,18 @@ export class Deduplication {
     this.#table.truncate(end)
   }
 
-  /** Forgets what is too old. Call it now and then: it costs memory, and nothing else. */
+  /** Evicts messages older than the TTL. Call it periodically; expired entries only waste memory. */
   expire (nowMs: number): void {
     this.#table.expire(nowMs - this.#config.ttlMs)
   }
 
-  /** @returns undefined: it remembers nothing */
+  /** @returns undefined if no message is remembered */
   snapshot (below: number): DedupSnapshot | undefined {
     const messages = this.#table.toBytes(below)
     return messages.length === 0 ? undefined : [this.#config.by, messages]
   }
 
-  /** Replaces what it remembers. @param snapshot  undefined: by nothing */
+  /** Replaces the table with the snapshot's, or with an empty one if `snapshot` is undefined. */
   restore (snapshot: DedupSnapshot | undefined): void {
     this.#table = new MessageTable(this.#config.messagesMax)
     if (snapshot?.[0] === this.#config.by) this.#table.addBytes(snapshot[1])
@@ -147,8 +157,8 @@ export class Deduplication {
 
   /**
    * Remembers the messages of a batch.
-   * @param nowMs  those that repeat others at this time are left out; undefined: none is
-   * @returns the records, uncompressed; undefined: they cannot be read, and none is remembered
+   * @param nowMs  the time as of which duplicates are dropped; undefined keeps all messages
+   * @returns the uncompressed records, or undefined if they cannot be parsed, in which case none is remembered
    */
   #read (batch: Uint8Array, offset: number, nowMs: number | undefined): Uint8Array | undefined {
     try {
@@ -173,7 +183,7 @@ export class Deduplication {
     const count = recordCountOf(batch, 0)
     const lastDelta = lastOffsetDeltaOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
-    // The leader has written there when it came.
+    // For records without a timestamp, the leader has written the arrival time into this header field.
     const untimedMs = maxTimestampOf(batch, 0)
     this.#kept.length = 0
     this.#youngestMs = this.#firstOffset = this.#lastOffset = -1
@@ -204,7 +214,7 @@ export class Deduplication {
     return Math.abs(a - b) <= this.#config.ttlMs
   }
 
-  /** @returns whether the record that was found last has something to be known by; {@link #hash} is that of it */
+  /** Hashes the record that was parsed last into {@link #hash}. Returns false if the record has no id to hash. */
   #hashRecord (payload: Uint8Array): boolean {
     const { keyAt, headersAt } = this.#parts
     if (this.#config.by === 'content') hash128(this.#view, keyAt, headersAt, this.#hash)

@@ -1,4 +1,4 @@
-/** Fetches that found nothing to read and wait for something visible to be committed. */
+/** Holds the fetches that found nothing to read, until visible records are committed. */
 import type { Fetch } from './messages.ts'
 
 const none: readonly Fetch[] = []
@@ -6,10 +6,10 @@ const none: readonly Fetch[] = []
 export class FetchWaiters {
   #waiters: Fetch[] = []
   readonly #max: number
-  /** As it was last: whoever came since waits for more. */
+  /** The visible end at the last {@link take}. All current waiters wait for a higher one. */
   #takenTo = -1
 
-  /** @param max  fetches that may wait; one more is answered at once with what there is */
+  /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */
   constructor (max: number) {
     this.#max = max
   }
@@ -18,7 +18,7 @@ export class FetchWaiters {
     return this.#waiters.length
   }
 
-  /** @returns whether there was room */
+  /** @returns false if the limit is reached */
   add (fetch: Fetch): boolean {
     if (this.#waiters.length >= this.#max) return false
     this.#waiters.push(fetch)
@@ -30,7 +30,7 @@ export class FetchWaiters {
     if (i >= 0) this.#waiters.splice(i, 1)
   }
 
-  /** Returns the fetches that waited for what ends here, and forgets them. */
+  /** Removes and returns the fetches that have something to read below `visibleEnd`. */
   take (visibleEnd: number): readonly Fetch[] {
     if (visibleEnd === this.#takenTo) return none
     this.#takenTo = visibleEnd
@@ -41,7 +41,7 @@ export class FetchWaiters {
     return waiters.filter(waiter => waiter.beyond < visibleEnd)
   }
 
-  /** Returns every fetch that waits, and forgets them. */
+  /** Removes and returns all waiting fetches. */
   takeAll (): readonly Fetch[] {
     const waiters = this.#waiters
     this.#waiters = []

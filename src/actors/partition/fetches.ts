@@ -1,4 +1,7 @@
-/** Fetches, and questions about epochs: answered at once, when there is something to read, or when it is certain that this leads. */
+/**
+ * Handles fetches and requests for the end of an epoch. The reply is sent immediately, when there is something to read,
+ * or when leadership is confirmed.
+ */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ConfirmedRejections } from './confirmed-rejections.ts'
@@ -6,14 +9,14 @@ import { FetchWaiters } from './fetch-waiters.ts'
 import type { EpochEnd, Fetch, Unwatch } from './messages.ts'
 import type { Reads } from './reads.ts'
 
-/** Fetches that may wait at one partition. */
+/** The maximum number of fetches that wait at one partition, per isolation level. */
 const fetchWaitersMax = 10_000
 
 export class Fetches {
   readonly #reads: Reads
   readonly #rejections: ConfirmedRejections
   readonly #watching = new FetchWaiters(fetchWaitersMax)
-  /** For committed messages: an open transaction wakes none of them, however much it writes. */
+  /** The read-committed fetches. Writes of an open transaction do not wake them. */
   readonly #watchingStable = new FetchWaiters(fetchWaitersMax)
 
   constructor (reads: Reads, rejections: ConfirmedRejections) {
@@ -42,7 +45,7 @@ export class Fetches {
     this.#rejections.remove(replyTo, correlation)
   }
 
-  /** The high watermark may have moved, or what is durable. */
+  /** Wakes waiting fetches after the high watermark or the durable end offset may have moved. */
   advanced (out: Outbox): void {
     for (const fetch of this.#watching.take(this.#reads.visibleEnd)) this.#reads.respondToFetch(fetch, out)
     for (const fetch of this.#watchingStable.take(this.#reads.visibleLastStableOffset)) {
@@ -56,7 +59,7 @@ export class Fetches {
     }
   }
 
-  /** @param confirmed  this leads, so what is asked for is not there */
+  /** @param confirmed  leadership is confirmed, so the requested offset or epoch does not exist */
   respondRejected (rejected: Fetch | EpochEnd, confirmed: boolean, out: Outbox): void {
     if (rejected.kind === 'fetch') this.#reads.respondToFetch(rejected, out, confirmed)
     else this.#reads.epochEnd(rejected, out, confirmed)

@@ -1,4 +1,7 @@
-/** Room for batches that wait for the coordinator of their transaction, of all partitions of a thread: a coordinator that is away must not stop other producers. */
+/**
+ * Limits the batches that wait for their transaction coordinator, across all partitions of a thread, so that an
+ * unavailable coordinator cannot stall other producers.
+ */
 const countMax = 1000
 
 export class JoinCapacity {
@@ -10,7 +13,10 @@ export class JoinCapacity {
     this.#bytesMax = bytesMax
   }
 
-  /** One batch may always wait, however large it is. @returns false: there is no room */
+  /**
+   * Reserves capacity for a batch, or returns false if there is none. A single batch may always wait, whatever its
+   * size.
+   */
   take (bytes: number): boolean {
     if (this.#count > 0 && (this.#count >= countMax || this.#bytes + bytes > this.#bytesMax)) return false
     this.#count++

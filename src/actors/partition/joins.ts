@@ -1,6 +1,7 @@
 /**
- * Batches of transactions that are not open here: before the first one is appended, the transaction's coordinator says that this partition
- * takes part. Else a late batch could begin a transaction that nobody ends.
+ * Holds the batches of transactions that are not yet open in this partition. Before the first batch is appended, the
+ * transaction coordinator must confirm that the partition is a participant. Otherwise a late batch could open a
+ * transaction that never ends.
  *
  * ```
  *  batch --> open here? --yes--> appended
@@ -8,8 +9,8 @@
  *               v
  *            a copy waits, with others of its producer --> join-transaction --> yes: appended in their order
  * ```
- * The answer may be older than what the log has learned meanwhile. So it counts only in the term of the question, which ends with
- * {@link Joins.deposed}, and if no marker of the same transaction, or of a later one, stands here by then.
+ * The coordinator's reply may be older than the log. It is therefore accepted only in the term of the request, which
+ * ends with {@link Joins.deposed}, and only if the log has no marker of the same or a later transaction by then.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
@@ -24,12 +25,12 @@ import type { Append } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 import { producersMaxDefault } from './producer-state.ts'
 
-/** A batch waits at most this long. The coordinator gets less, so that its answer arrives. */
+/** The maximum time that a batch is held. The coordinator gets less time, so that its reply arrives before then. */
 const heldMsMax = 6000
 const coordinatorMs = 4000
-/** For the way to the coordinator and back. */
+/** The time allowed for the round trip to the coordinator. */
 const travelMs = 1000
-/** Aborted ranges that one partition keeps in memory. */
+/** The maximum number of aborted ranges that one partition keeps in memory. */
 const abortedMax = 100_000
 
 export interface JoinsOptions {
@@ -37,18 +38,18 @@ export interface JoinsOptions {
   readonly partition: PartitionIndex
   readonly replica: Replica
   readonly state: PartitionState
-  /** Finds the coordinator: the network actor of this thread. */
+  /** The network actor of this thread, which routes requests to the coordinator. */
   readonly leaders: ActorId
   readonly capacity: JoinCapacity
   readonly metrics: TransactionMetrics
-  /** Appends a batch that may be: its transaction is known. */
+  /** Appends a batch whose transaction the coordinator has confirmed. */
   readonly append: (append: Append, out: Outbox, now: number) => void
   /** See {@link Markers.abortLost}. */
   readonly abortLost: (producerId: number, epoch: number, number: number, out: Outbox, now: number) => void
   readonly reject: (append: Append, errorCode: number, out: Outbox) => void
 }
 
-/** The batches of one identity. */
+/** The held batches of one producer id and epoch. */
 interface Join {
   readonly key: string
   readonly producerId: number
@@ -56,7 +57,10 @@ interface Join {
   readonly transaction: NonNullable<Append['transaction']>
   readonly untilMs: number
   readonly held: Append[]
-  /** The coordinator has said yes to a transaction that has ended: it may have a successor. */
+  /**
+   * Whether the request was repeated because the coordinator confirmed a transaction that had already ended. The
+   * batches may belong to the next transaction.
+   */
   isRetried: boolean
 }
 
@@ -64,7 +68,7 @@ export class Joins {
   readonly #options: JoinsOptions
   readonly #state: PartitionState
   readonly #joins = new Map<string, Join>()
-  /** By the question that is open for it. */
+  /** The joins by the correlation of their in-flight request. */
   readonly #inFlight = new Map<number, Join>()
   #isFull = false
 
@@ -77,16 +81,20 @@ export class Joins {
     return this.#joins.size
   }
 
-  /** Whether the batch can be appended without a question: it goes on with a transaction, or is refused anyway. */
+  /**
+   * Returns whether the batch needs no request to the coordinator, because it continues an open transaction or will be
+   * rejected anyway.
+   */
   isKnown (append: Append): boolean {
     const { records, transaction } = append
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
     if (this.#state.transactions?.openEpoch(producerId) === epoch) return true
-    // Newer clients are told why: after a time-out they may go on, and only the coordinator knows that there was one.
+    // With the newer protocol the coordinator chooses the error for an old epoch. Such a producer may continue after a
+    // transaction timeout, and only the coordinator knows whether there was one.
     return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
   }
 
-  /** @param append  its header and checksum are right */
+  /** @param append  has a valid header and checksum */
   hold (append: Append, out: Outbox, now: number): void {
     const { records, transaction } = append
     const { openCount = 0, abortedCount = 0 } = this.#state.transactions ?? {}
@@ -135,7 +143,7 @@ export class Joins {
     )
   }
 
-  /** @returns whether it was the answer to a question of this one */
+  /** @returns whether the reply belongs to a `join-transaction` request in flight */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     const join = this.#inFlight.get(reply.correlation)
     if (join === undefined) return false
@@ -150,7 +158,7 @@ export class Joins {
     if (errorCode !== ErrorCode.NONE) return this.#reject(join, errorForProducer(errorCode), out)
     if (missing.length > 0) return this.#reject(join, ErrorCode.TRANSACTION_ABORTABLE, out)
     if (number <= (this.#state.producers.endedOf(producerId)?.number ?? -1)) {
-      // It has ended since the coordinator said so.
+      // The transaction has ended since the coordinator replied.
       if (join.isRetried) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
       join.isRetried = true
       return this.#ask(join, out, now)
@@ -161,7 +169,7 @@ export class Joins {
       if (openEpoch >= epoch || !this.#options.replica.canAppend) {
         return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
       }
-      // What is written now would be taken for a part of it.
+      // The open transaction lost its marker. Abort it first, or the new batches would become part of it.
       this.#options.abortLost(producerId, openEpoch, number, out, now)
     }
     for (const append of this.#take(join)) this.#options.append(append, out, now)
@@ -178,7 +186,7 @@ export class Joins {
     return join.held
   }
 
-  /** Clients send again what waits. */
+  /** Rejects all held batches. Clients retry them at the next leader. */
   deposed (out: Outbox): void {
     this.#inFlight.clear()
     for (const join of [...this.#joins.values()]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
@@ -189,7 +197,7 @@ export class Joins {
   }
 }
 
-/** Where the coordinator could not do it yet, a batch that is sent again may find that it can. */
+/** Translates a coordinator's error into one for a produce response. Transient errors become a retriable one. */
 function errorForProducer (errorCode: number): number {
   switch (errorCode) {
     case ErrorCode.NOT_COORDINATOR:

@@ -1,26 +1,28 @@
 /**
- * Where the log is to start, as its control batches say. Derived from the log like the producers, so that a replica which restarts
- * between such a batch and the word of its commit moves its start all the same.
+ * Tracks the log start offset that the log's control batches set. Like the producer state it is derived from the log,
+ * so a replica still moves its start if it restarts between storing such a batch and learning of its commit.
  */
 import type { Offset } from '../../base/domain/ids.ts'
 
-/** Such batches that are not committed; with one more the oldest is forgotten, whose work the next one does too. */
+/** The maximum number of uncommitted starts. Beyond it the oldest is dropped, because the next one supersedes it. */
 const uncommittedMax = 1000
 
 export type LogStartsSnapshot = readonly [committed: number, ...uncommitted: number[]]
 
 export class LogStarts {
-  /** Batches that are not known to be committed, ascending: where each stands, and the start that it sets. */
+  /**
+   * The control batches not known to be committed, in ascending order: the offset of each, and the start that it sets.
+   */
   #uncommitted: Array<{ readonly at: number, readonly offset: number }> = []
-  /** The furthest start that counts. */
+  /** The highest committed start. */
   committed = 0 as Offset
 
-  /** The furthest start that any batch sets, committed or not. */
+  /** The highest start that any batch sets, committed or not. */
   get last (): number {
     return this.#uncommitted.at(-1)?.offset ?? this.committed
   }
 
-  /** A new start stands in the log at `at`. */
+  /** Records that the control batch at offset `at` sets the start to `offset`. */
   add (at: number, offset: number): void {
     if (offset <= this.last) return
     if (this.#uncommitted.length === uncommittedMax) this.#uncommitted.shift()
@@ -34,8 +36,9 @@ export class LogStarts {
   }
 
   /**
-   * The log was cut: what stood at and behind `end` is gone. Where a failed sync took committed batches back, others may come in their
-   * place, which nobody has deleted; if it is the same ones, the batch that deletes them comes again too.
+   * Handles a truncation of the log at `end`. If a failed sync removed committed batches, different batches may take
+   * their offsets, and these must not count as deleted. If the same batches return, so does the control batch that
+   * deletes them.
    */
   truncate (end: Offset): void {
     if (this.committed > end) this.committed = end

@@ -1,12 +1,12 @@
 /**
- * What a partition does for its log besides requests: it saves what the log's batches come to, syncs, makes checkpoints, and removes what
- * is too old or too much.
+ * The periodic work on a partition's log: snapshots of the derived state, syncs, checkpoints and retention.
  *
  * ```
- *  something was appended -> upkeep, each second until one round after the last append
+ *  something was appended -> maintenance, each second until one round after the last append
  *  every 30 s             -> retention-check
  * ```
- * Files that were kept for pending messages go in the rounds of upkeep, so that they cannot pile up between two checks.
+ * Segments that were kept for pending messages are removed in the maintenance rounds, so that they cannot pile up
+ * between two retention checks.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -20,14 +20,17 @@ import type { Deletions } from './deletions.ts'
 import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 
-/** While a partition is written to: checkpoints, and the syncs of `interval`. */
+/** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
-export const retentionPace = { checkMs: 30_000 } // less in simulations, which last a minute
-/** So much is appended between two snapshots of the producers: what a start after a crash reads again at most, and a little more. */
+export const retentionPace = { checkMs: 30_000 } // shorter in simulations, which last a minute
+/** The bytes appended between two snapshots of the producer state. This roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
-/** A producer that has not written for this long is forgotten: clients give up long before. */
+/** A producer that has not written for this long is expired. Clients stop retrying long before. */
 const producerIdleMsMax = 24 * 3600 * 1000
-/** A producer that writes old timestamps is kept for one or two such periods: longer than clients retry by default. */
+/**
+ * A producer that writes old timestamps is kept for one or two such periods, which is longer than clients retry by
+ * default.
+ */
 const retryPeriodMs = 10 * 60_000
 
 interface MaintenanceDue extends Message {
@@ -62,16 +65,19 @@ export class Maintenance {
   readonly #deletions: Deletions
   readonly #pending: Pending
   #isSet = false
-  /** Something was appended since the last round. */
+  /** Whether anything was appended since the last round. */
   #written = false
   #checkpointedAt = -Infinity
   #bytesSinceSnapshot: number
-  /** Waits until what it stands for is durable and committed. */
+  /** The snapshot that waits until the batches it covers are durable and committed. */
   #snapshot: Snapshot | undefined
   #snapshotVersion: number
-  /** Where the log ended when that was looked at last. */
+  /** The log end offset at the last check. */
   #endSeen: Offset
-  /** Where the log ended when the previous and the present retry period began, and when the present one ends. */
+  /**
+   * The log end offsets at the start of the previous and the current retry period, and the time when the current one
+   * ends.
+   */
   #recent: { readonly from: number, readonly nextFrom: number, readonly untilMs: number }
 
   constructor (options: MaintenanceOptions) {
@@ -95,7 +101,11 @@ export class Maintenance {
     else out.timer(this.#applyRetention(out, now) ? retentionPace.checkMs : 2 * maintenanceMs, retentionCheck)
   }
 
-  /** A segment goes in several steps: it is closed, its producers are saved, and only then it is removed. @returns whether there is more to do */
+  /**
+   * Applies retention after the manual clock has moved. Removing a segment takes several steps: it is closed, a
+   * snapshot of its producers is saved, and only then is it deleted.
+   * @returns whether there is more to do
+   */
   followDate (out: Outbox, now: number): boolean {
     const { log } = this.#replica
     if (log.isWorking) return true
@@ -104,24 +114,27 @@ export class Maintenance {
     return log.isWorking || !isCovered || this.#pending.isDelivering
   }
 
-  /** So much more is in the log. */
+  /** Counts appended bytes towards the next snapshot. */
   took (bytes: number): void {
     this.#bytesSinceSnapshot += bytes
-    // Replacing one that waits for its commit could put off saving for as long as the load lasts.
+    // Replacing a snapshot that waits for its commit could postpone saving for as long as the load lasts.
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
 
-  /** The log was cut: the snapshot that waits may have what is gone. */
+  /** Discards the waiting snapshot after a truncation, because it may cover removed batches. */
   truncated (): void {
     this.#snapshot = undefined
   }
 
-  /** Who is in the group must outlive the batch that says it: retention may take that. */
+  /** Takes a snapshot when the Raft configuration has changed, because retention may remove the batch that holds it. */
   noteGroup (): void {
     if (this.#replica.state.configurations.version !== this.#snapshotVersion) this.#takeSnapshot()
   }
 
-  /** Whatever made the log longer, clients or Raft, is to be looked after; so is what waits for the disk to do better. */
+  /**
+   * Schedules a maintenance round if the log has grown, through clients or replication, or if other work is waiting,
+   * for example for the disk to recover.
+   */
   watchLog (out: Outbox): void {
     const { log } = this.#replica
     if (log.logEndOffset !== this.#endSeen) {
@@ -134,7 +147,10 @@ export class Maintenance {
     if (this.#written || isWaiting || this.#pending.needsMaintenance) this.#set(out)
   }
 
-  /** An idle partition has no timer for this: the first append after a pause sets it, and it ends one round after the last. */
+  /**
+   * Sets the maintenance timer. An idle partition has none: the first append after a pause starts the timer, and it
+   * stops one round after the last append.
+   */
   #set (out: Outbox): void {
     if (this.#isSet) return
     this.#isSet = true
@@ -170,7 +186,7 @@ export class Maintenance {
     if (transactions !== undefined) fileAborted(transactions, this.#replica.log, out)
   }
 
-  /** Lets the log remove the files that a snapshot covers. A full disk cannot wait for one. */
+  /** Lets the log remove the segments that a snapshot covers. On a full disk the log does not wait for a snapshot. */
   #noteSaved (): void {
     const { log } = this.#replica
     const { state } = this.#options
@@ -178,28 +194,30 @@ export class Maintenance {
     state.savedEnd = cannotWait ? this.#replica.state.neededFrom(log.snapshotOffset) : log.snapshotOffset
   }
 
-  /** Whole segments were deleted, and no snapshot has their producers, transactions and known messages yet. */
+  /**
+   * Whether whole segments were deleted whose producers, transactions and deduplication entries are in no snapshot yet.
+   */
   get #isDeletedUnsaved (): boolean {
     const { savedEnd } = this.#options.state
     const { log } = this.#replica
     return log.logStartOffset > savedEnd && log.readableSegments[0]!.base > savedEnd
   }
 
-  /** Notes the state as of the log's end; it is saved once all of that is committed. */
+  /** Captures the state at the log end offset. The snapshot is saved once that offset is committed. */
   #takeSnapshot (): void {
     this.#bytesSinceSnapshot = 0
     this.#snapshotVersion = this.#replica.state.configurations.version
     this.#snapshot = { offset: this.#replica.log.logEndOffset, bytes: this.#replica.state.snapshot() }
   }
 
-  /** What the snapshot stands for is durable, and will not be cut. */
+  /** Whether the batches that the snapshot covers are durable and committed, and so will not be truncated. */
   get #canSaveSnapshot (): boolean {
     const { log, highWatermark } = this.#replica
     return this.#snapshot !== undefined && this.#snapshot.offset <= log.durableEndOffset &&
       this.#snapshot.offset <= highWatermark
   }
 
-  /** The snapshot, once it can be saved; a restart reads only what was appended behind it. */
+  /** Takes the snapshot if it can be saved. A restart replays only the batches after it. */
   #takeSavableSnapshot (): Snapshot | undefined {
     if (!this.#canSaveSnapshot) return undefined
     const snapshot = this.#snapshot
@@ -214,7 +232,7 @@ export class Maintenance {
     return this.#recent.from
   }
 
-  /** Forgets what is too old or too much. Returns false if some of it waits for a snapshot. */
+  /** Applies retention by time and size, and expires derived state. Returns false if a segment waits for a snapshot. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
     const wallMs = this.#options.wallMs(now)
@@ -231,7 +249,7 @@ export class Maintenance {
     return isCovered
   }
 
-  /** @returns false if a file waits for a snapshot */
+  /** @returns false if a segment waits for a snapshot */
   #removeFiles (wallMs: number, out: Outbox): boolean {
     const { log } = this.#replica
     this.#pending.releaseFiles(out)
@@ -245,7 +263,10 @@ export class Maintenance {
   }
 }
 
-/** At least what the start has replayed. It counts towards the next snapshot, or each crash would make starts longer. */
+/**
+ * Returns an upper bound on the bytes replayed at startup. They count towards the next snapshot, because otherwise each
+ * crash would make the next startup longer.
+ */
 function bytesBehindSnapshot ({ segments, snapshotOffset, logEndOffset }: Log): number {
   return segments
     .filter((_, index) => (segments[index + 1]?.base ?? logEndOffset) > snapshotOffset)

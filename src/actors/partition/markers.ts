@@ -1,7 +1,8 @@
 /**
- * Writes the markers that end transactions here, each once for its number: those that coordinators send, answered when they are committed, and
- * those that were lost. A marker is taken whenever the log takes anything: limits for clients' batches must not keep readers waiting for the
- * end of a transaction.
+ * Writes the markers that end transactions in this partition, at most once per transaction number. Most markers come
+ * from coordinators, which get their reply after the commit; others replace lost markers. A marker is accepted whenever
+ * the log is writable, because the limits for client batches must not keep consumers waiting for the end of a
+ * transaction.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -13,21 +14,21 @@ import type { MarkersWritten, OutcomeKnown, TransactionMarker, WriteMarkers } fr
 import type { AbortTransaction, TransactionAborted } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 
-/** Questions that may wait for their commit: coordinators have at most some hundred under way. */
+/** The maximum number of requests that wait for their commit. Coordinators have at most a few hundred in flight. */
 const waitingMax = 10_000
 
-/** What operators are to know. */
+/** The transaction events that are reported to operators. */
 export interface TransactionMetrics {
-  /** Nobody knew any more how this transaction had ended: it was aborted. */
+  /** Reports a transaction that was aborted because no coordinator knew its outcome any more. */
   abortedLost(producerId: number, epoch: number): void
-  /** No new transactions are taken: there are too many open or aborted ones in memory. */
+  /** Reports that new transactions are rejected, because too many open or aborted ones are in memory. */
   rejectingTransactions(openCount: number, abortedCount: number): void
 }
 
 interface Waiting {
   readonly request: WriteMarkers | AbortTransaction
   readonly errorCodes: readonly number[]
-  /** Exclusive: committed when all of it is done. */
+  /** The request is complete when the high watermark reaches this offset. */
   readonly end: number
 }
 
@@ -35,9 +36,9 @@ export interface MarkersOptions {
   readonly replica: Replica
   readonly state: PartitionState
   readonly metrics: TransactionMetrics
-  /** Finds the coordinators: the network actor of this thread. */
+  /** The network actor of this thread, which routes requests to the coordinators. */
   readonly leaders: ActorId
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
 }
 
@@ -48,7 +49,7 @@ export class Markers {
   readonly #outcomes: Outcomes
   #waiting: Waiting[] = []
   #hangingCount = 0
-  /** They wait for what the coordinators say. */
+  /** The operators' abort requests that wait for the coordinators' replies. */
   #aborts: AbortTransaction[] = []
 
   constructor (options: MarkersOptions) {
@@ -67,12 +68,12 @@ export class Markers {
   get waitingCount (): number {
     return this.#waiting.length + this.#aborts.length
   }
-  /** At the last look. */
+  /** The number of hanging transactions at the last check. */
   get hangingCount (): number {
     return this.#hangingCount
   }
 
-  /** @param problem  why nothing can be written here; 0: it can */
+  /** @param problem  the error code that explains why this replica cannot write, or 0 if it can */
   receive (request: WriteMarkers, problem: number, out: Outbox, now: number): void {
     const { markers } = request
     const rejection = this.#rejection(problem)
@@ -83,7 +84,10 @@ export class Markers {
     this.advanced(out)
   }
 
-  /** An operator believes that a transaction hangs. Errors are those of Kafka, which does not ask whether it is still open. */
+  /**
+   * Handles an operator's request to abort a hanging transaction. The error codes follow Kafka's, but Kafka does not
+   * ask the coordinator whether the transaction is still open.
+   */
   abort (request: AbortTransaction, problem: number, out: Outbox): void {
     const { producerId, epoch, coordinatorTerm } = request
     const { producers, transactions } = this.#state
@@ -106,27 +110,31 @@ export class Markers {
     return problem === ErrorCode.NONE && this.waitingCount >= waitingMax ? ErrorCode.NOT_ENOUGH_REPLICAS : problem
   }
 
-  /** Once the producer's last marker here cannot be cut any more. */
+  /** Replies once the producer's last marker is committed and so cannot be truncated. */
   #respondOnCommit (request: AbortTransaction, out: Outbox): void {
     const ended = this.#state.producers.endedOf(request.producerId)
     this.#waiting.push({ request, errorCodes: [ErrorCode.NONE], end: ended === undefined ? 0 : ended.offset + 1 })
     this.advanced(out)
   }
 
-  /** @returns where what makes it done ends, exclusive; undefined: it has to come again */
+  /**
+   * Writes a marker unless it is redundant.
+   * @returns the offset that the high watermark must reach before the reply, or undefined if the coordinator must retry
+   */
   #write (marker: TransactionMarker, out: Outbox, now: number): number | undefined {
     const { producerId, number } = marker
     const ended = this.#state.producers.endedOf(producerId)
-    // Its own, or that of a later one: it may still be cut, and this one with it.
+    // The log has this marker or a later one. The reply waits for its commit, because it may still be truncated.
     if (ended !== undefined && number <= ended.number) return ended.offset + 1
     const { transactions } = this.#state
     const open = transactions?.openNumber(producerId)
-    // The coordinator began a later one, so this one had ended everywhere.
+    // The coordinator has begun a later transaction, so this one has already ended in all participants.
     if (open !== undefined && number < open) return 0
     if (open !== undefined || ended !== undefined || transactions?.openEpoch(producerId) === undefined) {
       return this.#append(marker, out, now)
     }
-    // What is open began under an earlier leader, and nothing else is known of the producer: this marker may be that of one before it.
+    // The open transaction began under an earlier leader, and nothing else is known about the producer. The marker may
+    // belong to an earlier transaction, so the coordinators are asked first.
     this.#outcomes.search(producerId, transactions, out)
     return undefined
   }
@@ -139,20 +147,21 @@ export class Markers {
   }
 
   /**
-   * What the producer has open here has ended, as its coordinator has begun another one since. The marker was lost, and nobody knows the outcome.
-   * @param number  of the new one
+   * Aborts the producer's open transaction after its coordinator has begun another one. The old transaction must have
+   * ended, but its marker was lost and its outcome is unknown.
+   * @param number  the number of the new transaction
    */
   abortLost (producerId: number, epoch: number, number: number, out: Outbox, now: number): void {
     this.#options.metrics.abortedLost(producerId, epoch)
     this.#append({ producerId, epoch, number: number - 1, isCommit: false, coordinatorTerm: 0 }, out, now)
   }
 
-  /** Leader only: looks for transactions that hang. Call it now and then. */
+  /** Leader only: looks for hanging transactions. Call it periodically. */
   checkHanging (out: Outbox, now: number): void {
     const { transactions } = this.#state
     const hanging = transactions?.hanging(now, hangingPace.openMsMax) ?? []
     this.#hangingCount = hanging.length
-    // The age of inherited ones is not known here, and each change of leader would start it again.
+    // Inherited transactions are checked at once: their age is unknown, and each leader change would restart the clock.
     const inherited = transactions?.inherited() ?? []
     for (const producerId of [...hanging, ...inherited]) this.#outcomes.search(producerId, transactions!, out)
   }
@@ -167,7 +176,10 @@ export class Markers {
     }
   }
 
-  /** Ends what the producer has open, if its coordinator has ended it or nobody knows it. @returns why it is not aborted */
+  /**
+   * Ends the producer's open transaction if its coordinator has ended it, or if no coordinator knows it.
+   * @returns the error code that explains why it was not aborted, or 0 if it was
+   */
   #found (producerId: number, epoch: number, outcome: OutcomeKnown | undefined, out: Outbox, now: number): number {
     const transactions = this.#state.transactions!
     if (outcome !== undefined) transactions.setNumber(producerId, outcome.number)
@@ -175,18 +187,19 @@ export class Markers {
     if (!this.#replica.canAppend) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (outcome === undefined) this.#options.metrics.abortedLost(producerId, epoch)
     const isCommit = outcome?.outcome === 'committed'
-    // Its own number is not lower, and that of the next one is higher.
+    // If the number is unknown, use the last marker's plus one. That is at most the real number, and so below the next
+    // transaction's.
     const number = transactions.openNumber(producerId) ?? (this.#state.producers.endedOf(producerId)?.number ?? 0) + 1
     this.#append({ producerId, epoch: outcome?.markerEpoch ?? epoch, number, isCommit, coordinatorTerm: 0 }, out, now)
     return isCommit ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE
   }
 
-  /** @returns whether it was the answer of a coordinator to a question of this one */
+  /** @returns whether the reply belongs to a `find-outcome` request in flight */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     return this.#outcomes.onReply(reply, this.#state.transactions, out, now)
   }
 
-  /** The high watermark may have moved. */
+  /** Replies to the requests that are committed now. Call it when the high watermark may have moved. */
   advanced (out: Outbox): void {
     if (this.#waiting.length === 0) return
     const { highWatermark } = this.#replica
@@ -196,7 +209,7 @@ export class Markers {
     for (const { request, errorCodes } of done) this.#respond(request, errorCodes, out)
   }
 
-  /** What waits has an unknown outcome. */
+  /** Fails all waiting requests. Their outcome is unknown. */
   deposed (out: Outbox): void {
     this.#outcomes.deposed()
     for (const { request, errorCodes } of this.#waiting.splice(0)) {

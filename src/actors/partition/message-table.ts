@@ -1,12 +1,13 @@
 /**
- * The newest messages of a log by their hashes, at most so many: a ring of entries in the log's order, and chains through them, newest first.
+ * A bounded hash table of a log's newest messages. The entries form a ring in log order, and each bucket is a chain
+ * through them, newest first.
  *
  * ```
- *  buckets    [hash mod size] ──▶ newest entry ──▶ older ──▶ … ──▶ a number that the ring has given up: the end of the chain
- *  ring       oldest … newest                      a cut of the log takes from this end, and what was there before counts again
+ *  buckets  [hash mod size] ──▶ newest entry ──▶ older ──▶ … ──▶ an evicted entry's number: the end of the chain
+ *  ring     oldest … newest     truncation removes from this end, which uncovers older entries in the chains
  * ```
- * Nothing is removed from the middle, so neither end needs a search. In memory and in snapshots an entry is 32 bytes:
- * `hash 4 × u32 | offset f64 | time f64`, little-endian.
+ * Entries are removed only at the ends of the ring, so removal needs no search. An entry takes 32 bytes, in memory and
+ * in snapshots: `hash 4 × u32 | offset f64 | time f64`, little-endian.
  */
 
 const entryBytes = 32
@@ -18,12 +19,12 @@ export class MessageTable {
   readonly #entriesMax: number
   #capacity = 0
   #words = new Uint32Array(0)
-  /** The same memory. */
+  /** A second view of the memory of `#words`. */
   #numbers = new Float64Array(0)
-  /** Numbers of entries: of the newest in each bucket, and of the next older one in the bucket of each. */
+  /** Entry numbers: the newest entry of each bucket, and for each entry the next older one in its bucket. */
   #newest = new Uint32Array(0)
   #older = new Uint32Array(0)
-  /** Number of the next entry, modulo 2^32. The place of an entry is its number modulo the capacity. */
+  /** The number of the next entry, modulo 2^32. An entry's place in the ring is its number modulo the capacity. */
   #end = 1
   #count = 0
 
@@ -39,7 +40,7 @@ export class MessageTable {
     return this.#capacity
   }
 
-  /** Returns the place of the newest entry with this hash, valid until the next change; -1: there is none. */
+  /** Returns the place of the newest entry with this hash, or -1. The place is valid until the next change. */
   find (hash: Uint32Array): number {
     const words = this.#words
     const mask = this.#capacity - 1
@@ -47,7 +48,8 @@ export class MessageTable {
     let age = 0
     for (;;) {
       const next = (this.#end - number) >>> 0
-      // Behind the oldest entry; or nearer than the last one, so that the place was used again.
+      // The chain ends at an evicted entry, or at one that is no older than its predecessor because its place was
+      // reused.
       if (next > this.#count || next <= age) return -1
       age = next
       const place = number & mask
@@ -66,7 +68,7 @@ export class MessageTable {
     return this.#numbers[place * numbersEach + 3]!
   }
 
-  /** Takes in a message that stands behind all others. Without room the oldest is forgotten. */
+  /** Adds a message that follows all others in the log. If the table is full, the oldest entry is evicted. */
   add (hash: Uint32Array, offset: number, time: number): void {
     if (this.#count === this.#entriesMax) this.#count--
     else if (this.#count === this.#capacity) this.#resize(2 * this.#capacity)
@@ -83,7 +85,7 @@ export class MessageTable {
     this.#count++
   }
 
-  /** Forgets what stood at or behind `end`. */
+  /** Removes the entries at or above offset `end`. */
   truncate (end: number): void {
     for (; this.#count > 0; this.#count--) {
       const number = (this.#end - 1) >>> 0
@@ -94,7 +96,9 @@ export class MessageTable {
     }
   }
 
-  /** Forgets the oldest, up to the first whose time is `timeMin` or later, and frees the memory of a burst. */
+  /**
+   * Evicts the oldest entries, up to the first whose time is `timeMin` or later, and shrinks the table after a burst.
+   */
   expire (timeMin: number): void {
     while (this.#count > 0 && this.timeAt((this.#end - this.#count) & (this.#capacity - 1)) < timeMin) this.#count--
     let capacity = this.#capacity
@@ -102,23 +106,23 @@ export class MessageTable {
     if (capacity < this.#capacity) this.#resize(capacity)
   }
 
-  /** @param below  what stands at or behind it is left out */
+  /** @param below  entries at or above this offset are omitted */
   toBytes (below: number): Uint8Array {
     let count = this.#count
     while (count > 0 && this.offsetAt((this.#end - this.#count + count - 1) & (this.#capacity - 1)) >= below) count--
     const bytes = new Uint8Array(count * entryBytes)
     const first = (this.#end - this.#count) & (this.#capacity - 1)
     const memory = new Uint8Array(this.#words.buffer)
-    // Up to the end of the memory, and on from its beginning.
+    // The entries may wrap around the end of the ring.
     const straight = Math.min(count, this.#capacity - first)
     bytes.set(memory.subarray(first * entryBytes, (first + straight) * entryBytes))
     bytes.set(memory.subarray(0, (count - straight) * entryBytes), straight * entryBytes)
     return bytes
   }
 
-  /** Takes in what {@link toBytes} gave, behind all others. */
+  /** Appends the entries that {@link toBytes} returned. */
   addBytes (bytes: Uint8Array): void {
-    // In memory of its own, where numbers may begin.
+    // The bytes are copied, because a Float64Array needs an aligned buffer.
     const numbers = new Float64Array(new Uint8Array(bytes).buffer)
     const words = new Uint32Array(numbers.buffer)
     for (let at = 0; at < numbers.length; at += numbersEach) {

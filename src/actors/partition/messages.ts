@@ -1,4 +1,4 @@
-/** What a partition understands and answers. Offsets are safe integers; error codes are Kafka's numbers (0: none). */
+/** The requests and replies of a partition. Offsets are safe integers, and error codes are Kafka's (0 for none). */
 import { undeliverable, type Message, type Reply, type Request } from '../../runtime/actor.ts'
 import type { LogConfig, ReadPlan } from '../../log/log.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
@@ -9,21 +9,30 @@ import type { HalfPoll, HalfPollEnd, PendingRequest } from './pending-messages.t
 
 export type * from './pending-messages.ts'
 
-/** Appends one record batch. Answered with {@link Appended} once the batch is committed (`acks` -1), on the leader's own disk (1), or at once (0). */
+/**
+ * Appends one record batch. The reply, {@link Appended}, is sent once the batch is committed (`acks` -1), once it is on
+ * the leader's disk (1), or immediately (0).
+ */
 export interface Append extends Request {
   readonly kind: 'append'
-  /** -1 all, 1 leader, 0 nobody waits: the answer then only gives the credit back. */
+  /** -1 for all, 1 for the leader, 0 for none. With 0 the reply serves only to return the credit. */
   readonly acks: number
-  /** One record batch as it came; the leader may write its largest timestamp anew. Borrowed: valid only inside `receive`. */
+  /**
+   * One record batch as the client sent it. The leader may rewrite its maximum timestamp. The bytes are borrowed, and
+   * valid only inside `receive`.
+   */
   readonly records: Uint8Array
-  /** Headers delay their messages, whatever the topic's settings say. Only with `acks` -1. */
+  /** Whether headers may delay the messages regardless of the topic's settings. Requires `acks` -1. */
   readonly delays?: boolean
-  /** Its messages are half messages, see `pending/half-terms.ts`. Only with `acks` -1. */
+  /** Whether the batch holds half messages; see `pending/half-terms.ts`. Requires `acks` -1. */
   readonly prepares?: boolean
-  /** Under which transactional id the producer writes; left out: it has none, and a batch of a transaction is refused. Such a batch is answered as with `acks` -1. */
+  /**
+   * The producer's transactional id. A transactional batch is rejected without it, and is always acknowledged as with
+   * `acks` -1.
+   */
   readonly transaction?: {
     readonly id: string
-    /** The partition need not take part yet: its first batch makes it. */
+    /** Whether the first batch adds the partition to the transaction. Otherwise it must be a participant already. */
     readonly adds: boolean
   } | undefined
 }
@@ -31,36 +40,40 @@ export interface Append extends Request {
 export interface Appended extends Reply {
   readonly kind: 'appended'
   readonly errorCode: number
-  /** What was wrong with a delayed message; left out or 0: nothing. */
+  /** The reason why a delayed message was rejected; omitted or 0 if none was. */
   readonly problem?: DelayProblem
-  /** With a problem: which message has it, by its place in the batch; -1 or left out: no single one. Clients send the others again. */
+  /**
+   * The index in the batch of the message that has the `problem`, so that clients can resend the others. It is -1 or
+   * omitted if no single message is at fault.
+   */
   readonly badRecord?: number
-  /** -1 with an error. */
+  /** -1 if there is an error. */
   readonly baseOffset: number
-  /** Messages of the batch that deduplication has left out. */
+  /** The number of messages in the batch that deduplication dropped. */
   readonly duplicateCount?: number
-  /** -1 unless the topic's timestamps are the broker's. */
+  /** -1 unless the topic uses log-append timestamps. */
   readonly logAppendTimeMs: number
   readonly logStartOffset: number
 }
 
 /**
- * Asks where the bytes from `offset` on lie. Answered once with {@link Fetched}: as soon as something that clients may read ends
- * above `beyond`, or at once with an error; an {@link Unwatch} forgets it unanswered.
+ * Requests the location of the bytes from `offset` on. The single reply, {@link Fetched}, is sent as soon as the
+ * records visible to clients end above `beyond`, or immediately if there is an error. An {@link Unwatch} cancels the
+ * fetch without a reply.
  */
 export interface Fetch extends Request {
   readonly kind: 'fetch'
   readonly offset: number
   readonly bytesMax: number
-  /** The leader epoch the client believes in, -1 for none. */
+  /** The client's current leader epoch, or -1 for none. */
   readonly leaderEpoch: number
-  /** -1: answer at once, with whatever there is. */
+  /** The offset that the visible records must pass before the reply is sent; -1 replies immediately. */
   readonly beyond: number
-  /** A follower may answer, with what lies below the high watermark that it knows. Left out: the leader alone. */
+  /** Whether a follower may serve the fetch, up to the high watermark that it knows. By default only the leader may. */
   readonly replicaOk?: boolean
-  /** The epoch of the last record that the client has; -1 or left out: it does not say. */
+  /** The epoch of the client's last record; -1 or omitted if the client does not send it. */
   readonly lastFetchedEpoch?: number
-  /** The client wants nothing of transactions that were aborted, or may still be. */
+  /** Whether the isolation level is read-committed, which hides aborted and undecided transactions. */
   readonly committedOnly?: boolean
 }
 
@@ -68,16 +81,21 @@ export interface Fetched extends Reply {
   readonly kind: 'fetched'
   readonly errorCode: number
   readonly highWatermark: number
-  /** Exclusive: the outcome of all transactions below is certain. Who reads with `committedOnly` is shown no more. */
+  /** All transactions below this offset are decided. Fetches with `committedOnly` read no further. */
   readonly lastStableOffset: number
   readonly logStartOffset: number
-  /** Where to read, null for nothing. Its `memory`, when there, is borrowed: valid only inside `receive`. */
+  /**
+   * The location of the bytes, or null if there are none. Its `memory` is borrowed, and valid only inside `receive`.
+   */
   readonly plan: ReadPlan | null
-  /** The client's log left this one: the largest epoch up to its `lastFetchedEpoch` that there is here, and where it ends. There is no plan then. */
+  /**
+   * Set if the client's log has diverged: this log's largest epoch up to `lastFetchedEpoch`, and the end offset of that
+   * epoch. There is no plan in that case.
+   */
   readonly diverging?: { readonly epoch: number, readonly endOffset: number } | null
 }
 
-/** Forgets a fetch that waits. Not answered; one that was answered already is no harm. */
+/** Cancels a waiting fetch. It has no reply, and is ignored if the fetch has already completed. */
 export interface Unwatch extends Message {
   readonly kind: 'unwatch'
   readonly replyTo: ActorId
@@ -92,21 +110,21 @@ export interface ListOffset extends Request {
   /** Milliseconds since 1970, or one of {@link offsetQuery}. */
   readonly timestamp: number
   readonly leaderEpoch: number
-  /** As {@link Fetch.committedOnly}. */
+  /** See {@link Fetch.committedOnly}. */
   readonly committedOnly?: boolean
 }
 
 export interface ListedOffset extends Reply {
   readonly kind: 'listed-offset'
   readonly errorCode: number
-  /** -1 when no record is that young. */
+  /** -1 if no record is at or after the timestamp. */
   readonly offset: number
   readonly leaderEpoch: number
-  /** When set, the answer lies in the files: the asker's thread searches them. */
+  /** If set, the offset must be looked up in the segment files, which the requester's thread does. */
   readonly plan: TimestampPlan | null
 }
 
-/** Asks where the epoch ended. Answered with {@link EpochEnded}. */
+/** Requests the end offset of an epoch. The reply is {@link EpochEnded}. */
 export interface EpochEnd extends Request {
   readonly kind: 'epoch-end'
   readonly leaderEpoch: number
@@ -120,7 +138,7 @@ export interface EpochEnded extends Reply {
   readonly endOffset: number
 }
 
-/** Deletes everything below `offset` (exclusive end). -1: up to the high watermark. */
+/** Deletes all records below `offset`, or below the high watermark if `offset` is -1. */
 export interface DeleteRecords extends Request {
   readonly kind: 'delete-records'
   readonly offset: number
@@ -132,7 +150,7 @@ export interface RecordsDeleted extends Reply {
   readonly logStartOffset: number
 }
 
-/** Asks which idempotent producers it remembers. Answered with {@link ProducersDescribed}. */
+/** Requests the idempotent producers that the partition remembers. The reply is {@link ProducersDescribed}. */
 export interface DescribeProducers extends Request {
   readonly kind: 'describe-producers'
 }
@@ -147,23 +165,24 @@ export interface DescribedProducer {
   readonly producerId: number
   readonly producerEpoch: number
   readonly lastSequence: number
-  /** Of its newest batch or marker, milliseconds since 1970. */
+  /** The timestamp of the producer's newest batch or marker, in milliseconds since 1970. */
   readonly lastTimestamp: number
-  /** In which the coordinator of its last transaction led; -1: none has ended here. */
+  /** The coordinator's term in the producer's last marker, or -1 if there is no marker. */
   readonly coordinatorTerm: number
-  /** Where its open transaction begins; -1: it has none. */
+  /** The first offset of the producer's open transaction, or -1 if there is none. */
   readonly transactionStart: number
 }
 
 /**
- * Aborts what the producer has open, if no coordinator knows that transaction any more. Answered with {@link TransactionAborted} when that is
- * committed, or with an error: the transaction is still open, it was committed, or a coordinator did not answer.
+ * Aborts the producer's open transaction if no coordinator knows it any more. The reply, {@link TransactionAborted}, is
+ * sent once the marker is committed. It has an error if the transaction is still open, if it was committed, or if a
+ * coordinator did not reply.
  */
 export interface AbortTransaction extends Request {
   readonly kind: 'abort-transaction'
   readonly producerId: number
   readonly epoch: number
-  /** The asker knows of markers up to this term of the coordinator. */
+  /** The newest coordinator term that the requester has seen in a marker. */
   readonly coordinatorTerm: number
 }
 
@@ -172,7 +191,7 @@ export interface TransactionAborted extends Reply {
   readonly errorCode: number
 }
 
-/** Asks how large the replica is. Answered with {@link LogDescribed}. */
+/** Requests the size of the replica. The reply is {@link LogDescribed}. */
 export interface DescribeLog extends Request {
   readonly kind: 'describe-log'
 }
@@ -181,39 +200,48 @@ export interface LogDescribed extends Reply {
   readonly kind: 'log-described'
   readonly errorCode: number
   readonly bytes: number
-  /** Offsets between the end of its log and the high watermark that it knows. */
+  /** The number of offsets by which the replica's log end trails the high watermark that it knows. */
   readonly lag: number
 }
 
-/** From the controller of this broker: the topic's settings have changed. */
+/** Sent by this broker's controller when the topic's settings have changed. */
 export interface PartitionConfigured extends Message {
   readonly kind: 'partition-configured'
   readonly config: Readonly<Record<string, string>>
 }
 
 export interface PartitionConfig extends LogConfig {
-  /** Bytes of the largest batch, `max.message.bytes`. */
+  /** The maximum size of a batch in bytes, `max.message.bytes`. */
   readonly batchBytesMax: number
-  /** Voters that must hold a batch before acks=all is answered, `min.insync.replicas`. */
+  /** The number of voters that must hold a batch before acks=all is acknowledged, `min.insync.replicas`. */
   readonly minInsyncReplicas: number
-  /** How far a record's timestamp may lie ahead of the broker's clock and behind it, `message.timestamp.after.max.ms` and `before`. */
+  /**
+   * How far a record's timestamp may be ahead of or behind the broker's clock: `message.timestamp.after.max.ms` and
+   * `message.timestamp.before.max.ms`.
+   */
   readonly timestampAfterMaxMs: number
   readonly timestampBeforeMaxMs: number
-  /** Whether what a client's batch holds is looked at. */
+  /** Whether the records inside a client's batch are validated. */
   readonly checkRecords: boolean
-  /** Whether the headers of a message can delay it, `ringmq.delay`. True only where the cluster's feature level allows pending messages. */
+  /**
+   * Whether the headers of a message can delay it, `ringmq.delay`. True only where the cluster's feature level allows
+   * pending messages.
+   */
   readonly delaysByHeaders: boolean
-  /** Longest delay of a message, inclusive, `ringmq.delay.max`. */
+  /** The maximum delay of a message, inclusive, `ringmq.delay.max`. */
   readonly delayMsMax: number
-  /** Messages that may be pending in one partition, `ringmq.pending.max`. */
+  /** The maximum number of pending messages in one partition, `ringmq.pending.max`. */
   readonly pendingRowsMax: number
-  /** When the producers of a half message are asked first, `ringmq.half.timeout.ms`. */
+  /** The time until the first check of an undecided half message with its producers, `ringmq.half.timeout.ms`. */
   readonly halfTimeoutMs: number
-  /** How long they are given for an answer, `ringmq.half.check.interval.ms`. */
+  /** The time that producers have to respond to a check, `ringmq.half.check.interval.ms`. */
   readonly halfCheckMs: number
-  /** After so many checks an operator decides, `ringmq.half.check.max`. */
+  /** The number of checks after which a half message is left for an operator to decide, `ringmq.half.check.max`. */
   readonly halfChecksMax: number
-  /** Which messages are left out when they come again, `ringmq.dedup`; left out: none. Only where the cluster's feature level allows it. */
+  /**
+   * The deduplication settings, `ringmq.dedup`. Omitted if deduplication is off, or the cluster's feature level does
+   * not allow it.
+   */
   readonly dedup?: DedupConfig | undefined
 }
 
@@ -231,12 +259,12 @@ export type PartitionRequest =
   HalfPoll |
   HalfPollEnd
 
-/** What wants an answer, unlike the end of a wait. */
+/** The requests that get a reply, which excludes those that only end a wait. */
 export type RequestWithReply = Exclude<PartitionRequest, Unwatch | HalfPollEnd>
 export const expectsReply = (request: PartitionRequest): request is RequestWithReply =>
   request.kind !== 'unwatch' && request.kind !== 'half-poll-end'
 
-/** What a request that is refused is answered with, besides the error. */
+/** The reply fields, besides the error code, for each kind of rejected request. */
 const rejections = {
   append: { kind: 'appended', baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 },
   fetch: { kind: 'fetched', highWatermark: -1, lastStableOffset: -1, logStartOffset: -1, plan: null },
@@ -261,7 +289,9 @@ const rejections = {
   'half-poll': { kind: 'half-polled', messages: [], records: new Uint8Array(0) }
 }
 
-/** Returns the answer of a partition that does not do what it is asked. What only partitions of internal topics are asked is undeliverable. */
+/**
+ * Returns the reply to a rejected request. Requests that only partitions of internal topics serve get `undeliverable`.
+ */
 export function rejection ({ kind, correlation }: RequestWithReply, errorCode: number): Reply {
   if (!(kind in rejections)) return undeliverable(correlation, 'restarting')
   const reply: Reply & { readonly errorCode: number } = { ...rejections[kind], correlation, errorCode }

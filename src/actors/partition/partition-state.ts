@@ -1,6 +1,6 @@
 /**
- * The part of a partition's state that its log's batches make: the producers' sequences, their transactions, the log's start as deletions set it,
- * and by what messages are known that come again.
+ * The partition state that is derived from the log's batches: the producers' sequences, their transactions, the log
+ * start set by deletions, and the deduplication table.
  */
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -27,7 +27,10 @@ import { ProducerState } from './producer-state.ts'
 import { Transactions, type TransactionsSnapshot } from './transactions.ts'
 
 type PendingSnapshot = readonly [pendingFrom?: number, highestJob?: number]
-/** The first field marks the form of a snapshot; what is older holds the producers alone. The second form is written from the first transaction on. */
+/**
+ * The first field names the snapshot's format. Older snapshots lack it and hold only the producers. The second format
+ * is written once the partition has seen a transaction.
+ */
 type LogSnapshot =
   readonly [form: 'partition-1', producers: Uint8Array, starts: LogStartsSnapshot, ...PendingSnapshot] |
   readonly [
@@ -37,33 +40,39 @@ type LogSnapshot =
     transactions: TransactionsSnapshot,
     ...PendingSnapshot
   ]
-/** Written while messages are known: these, and a snapshot of one of the forms above. */
+/** The format written while the deduplication table has entries. It wraps a snapshot in one of the formats above. */
 type Snapshot = readonly [form: 'partition-3', messages: DedupSnapshot, log: Uint8Array]
 
 export class PartitionState implements DerivedState {
   readonly producers = new ProducerState(undefined, producerId => this.transactions?.openFrom(producerId) !== undefined)
-  /** Undefined: there never was one, and nobody need look for any. */
+  /** Undefined if the partition has never seen a transaction, which lets callers skip all transaction checks. */
   transactions: Transactions | undefined
-  /** The log was cut below markers that counted for good, as only its files can tell: the state must be made anew from them. */
+  /** Whether the log was truncated below settled markers. The state must then be rebuilt from the log's files. */
   isOutdated = false
   readonly starts = new LogStarts()
-  /** Where the first pending message was put into the log. Undefined: none ever was, and nobody need look for any. */
+  /** The offset of the first pending message. Undefined if there never was one, so that the log need not be scanned. */
   pendingFrom: Offset | undefined
-  /** The highest number that a job was ever given here. */
+  /** The highest job number ever assigned in this partition. */
   highestJob = 0
-  /** Where the oldest file begins that has something of a pending message. After a start it is not known which that is: all stay. */
+  /**
+   * The base offset of the oldest segment that holds data of a pending message. It is unknown after a restart, so 0
+   * keeps all segments.
+   */
   bodiesFrom = 0
-  /** Exclusive: a start needs no batch below to rebuild this state. Later files stay, even below the log's start. */
+  /**
+   * A restart needs no batch below this offset to rebuild the state. Later segments are kept, even below the log start
+   * offset.
+   */
   savedEnd = 0
 
-  /** Undefined: the topic does not want it. */
+  /** Undefined if the topic has deduplication turned off. */
   dedup: Deduplication | undefined
 
   constructor (dedup?: DedupConfig) {
     this.configure(dedup)
   }
 
-  /** The topic's settings have changed. @param dedup  undefined: messages may come again */
+  /** Applies changed topic settings. An undefined `dedup` turns deduplication off. */
   configure (dedup: DedupConfig | undefined): void {
     if (dedup === undefined || this.dedup === undefined) {
       this.dedup = dedup === undefined ? undefined : new Deduplication(dedup)
@@ -79,7 +88,7 @@ export class PartitionState implements DerivedState {
     if (isControl(batch, 0)) {
       const type = hiddenTypeOf(batch, 0)
       if (type === ControlType.put) return this.put(batch, baseOffsetOf(batch, 0))
-      // Those that were put before may be in no file any more.
+      // The segments with the original puts may have been removed.
       if (type === ControlType.relocated) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
       if (type === ControlType.repeated) return this.wrote(batch, baseOffsetOf(batch, 0))
       const control = controlRecordOf(batch)
@@ -90,12 +99,15 @@ export class PartitionState implements DerivedState {
     this.remember(batch, baseOffsetOf(batch, 0))
   }
 
-  /** Messages for readers stand in the log: clients', or pending ones that were delivered. */
+  /** Applies a consumer-visible batch to the deduplication table: a client's batch, or delivered pending messages. */
   remember (batch: Uint8Array, offset: number): void {
     this.dedup?.remember(batch, offset)
   }
 
-  /** A batch with pending messages stands in the log. One in which all are may be an idempotent producer's. */
+  /**
+   * Applies a batch of pending messages. If all messages of the client's batch were pending, it may carry the sequence
+   * of an idempotent producer.
+   */
   put (batch: Uint8Array, offset: number): void {
     this.pendingFrom ??= offset as Offset
     const valueAt = hiddenValueAt(batch, 0)
@@ -103,7 +115,7 @@ export class PartitionState implements DerivedState {
     this.wrote(batch, offset, isInTransaction(batch, valueAt))
   }
 
-  /** A client's batch stands in the log. */
+  /** Applies a client's batch to the state of its producer and transaction. */
   wrote (batch: Uint8Array, offset: number, isPart = isTransactional(batch, 0)): void {
     const id = producerIdOf(batch, 0)
     if (id < 0) return
@@ -119,7 +131,7 @@ export class PartitionState implements DerivedState {
     if (isPart) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
   }
 
-  /** A marker stands in the log. */
+  /** Applies a transaction marker. */
   end (batch: Uint8Array, offset: number): void {
     const { producerId, epoch, number, isCommit, coordinatorTerm } = markerOf(batch)
     const transactions = this.transactions ??= new Transactions()
@@ -139,7 +151,7 @@ export class PartitionState implements DerivedState {
     }))
   }
 
-  /** The log was cut: sequences of batches that are gone must not make their repetition a duplicate. */
+  /** Handles a truncation of the log. The retry of a removed batch must not be mistaken for a duplicate. */
   truncate (end: Offset): void {
     if (this.transactions !== undefined && end < this.transactions.settledEnd) this.isOutdated = true
     this.transactions?.truncate(end)
@@ -149,7 +161,10 @@ export class PartitionState implements DerivedState {
     if (this.pendingFrom !== undefined && this.pendingFrom >= end) this.pendingFrom = undefined
   }
 
-  /** Transactions that were open may have ended. If not, the next batch of each opens it again: what it wrote before is below the log's start. */
+  /**
+   * Resets the state after the replica has skipped part of the log. Open transactions may have ended in the gap. One
+   * that has not is reopened by its next batch, and its earlier batches are below the log start offset.
+   */
   missed (): void {
     this.producers.forgetAll()
     if (this.transactions !== undefined) this.transactions = new Transactions()
@@ -171,7 +186,7 @@ export class PartitionState implements DerivedState {
   }
 
   #pendingSnapshot (below: number): PendingSnapshot {
-    // A number that is too high leaves a gap; one that is too low is given twice.
+    // A job number that is too high only leaves a gap, while one that is too low would be assigned twice.
     if (this.highestJob > 0) return [this.pendingFrom ?? (below === Infinity ? 0 : below), this.highestJob]
     return this.pendingFrom === undefined || this.pendingFrom >= below ? [] : [this.pendingFrom]
   }

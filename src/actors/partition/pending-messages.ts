@@ -1,19 +1,23 @@
-/** What a partition is asked about its pending messages: delayed ones, and half messages. */
+/** The requests and replies for a partition's pending messages: delayed messages and half messages. */
 import type { PendingStatus } from '../../base/domain/pending-status.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
-/** Names a message of the partition: by its offset, or with -1 by its own id. */
+/** Identifies a pending message by its offset or, if that is -1, by its idempotency key (`ownId`). */
 export interface PendingName {
   readonly offset: number
   readonly ownId: string | null
 }
 
-/** Answered with {@link PendingReply}, in the order asked: a query after a round with the other replicas, the others when that is committed. Delayed messages are cancelled and rescheduled, half messages committed and rolled back; the state in the answer says what a message came to. */
+/**
+ * Queries pending messages, cancels or reschedules delayed ones, or commits or rolls back half messages. The reply,
+ * {@link PendingReply}, has the resulting state of each message in request order. It is sent after a ReadIndex round
+ * for a query, and after the commit for the other actions.
+ */
 export interface PendingCommand extends Request {
   readonly kind: 'pending-command'
   readonly action: 'query' | 'cancel' | 'reschedule' | 'commit' | 'roll-back'
-  /** `dueMs`, milliseconds since 1970, counts for `reschedule` alone. */
+  /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. */
   readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number }>
 }
 
@@ -24,9 +28,9 @@ export interface PendingMessage {
   readonly state: PendingStatus
   readonly dueMs: number
   readonly attempts: number
-  /** Of its key, value and headers. */
+  /** The size of the message's key, value and headers. */
   readonly bytes: number
-  /** Where consumers find it; -1: it is not delivered, or that is forgotten. */
+  /** The offset at which consumers find the message; -1 if it is not delivered, or the offset is no longer known. */
   readonly deliveredOffset: number
 }
 
@@ -36,11 +40,14 @@ export interface PendingReply extends Reply {
   readonly messages: readonly PendingMessage[]
 }
 
-/** Answered with {@link PendingListed}: delayed messages by due time and offset, from (`fromMs`, `afterOffset`) on. */
+/**
+ * Lists delayed messages in order of due time and offset, starting at (`fromMs`, `afterOffset`). The reply is
+ * {@link PendingListed}.
+ */
 export interface PendingList extends Request {
   readonly kind: 'pending-list'
   readonly fromMs: number
-  /** Exclusive; -1: no end. */
+  /** The exclusive upper bound, or -1 for none. */
   readonly untilMs: number
   readonly afterOffset: number
   readonly limit: number
@@ -49,11 +56,11 @@ export interface PendingList extends Request {
 export interface PendingTotals {
   readonly pending: number
   readonly pendingBytes: number
-  /** Since this replica leads. */
+  /** This and the next two counts start when the replica becomes the leader. */
   readonly delivered: number
   readonly cancelled: number
   readonly failed: number
-  /** -1: nothing is pending. */
+  /** -1 if nothing is pending. */
   readonly nextDueMs: number
 }
 
@@ -63,7 +70,7 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
-/** Answered with {@link HalfListed}: half messages that are not decided, by offset. */
+/** Lists undecided half messages in offset order. The reply is {@link HalfListed}. */
 export interface HalfList extends Request {
   readonly kind: 'half-list'
   readonly afterOffset: number
@@ -74,17 +81,20 @@ export interface HalfList extends Request {
 export interface HalfListed extends Reply {
   readonly kind: 'half-listed'
   readonly errorCode: number
-  /** All that there are, in the list or not. */
+  /** This and the next count cover the whole partition, not only the listed messages. */
   readonly prepared: number
   readonly inDoubt: number
   readonly messages: readonly PendingMessage[]
 }
 
-/** From a producer that knows what became of its group's transactions. Answered with {@link HalfPolled} when it is to say that of some, or after a {@link HalfPollEnd}. */
+/**
+ * A long poll from a producer that knows the outcomes of its group's transactions. The reply, {@link HalfPolled}, is
+ * sent when half messages are due for a check, or after a {@link HalfPollEnd}.
+ */
 export interface HalfPoll extends Request {
   readonly kind: 'half-poll'
   readonly group: string
-  /** Messages of one answer. */
+  /** The maximum number of messages in the reply. */
   readonly limit: number
 }
 
@@ -92,11 +102,11 @@ export interface HalfPolled extends Reply {
   readonly kind: 'half-polled'
   readonly errorCode: number
   readonly messages: readonly PendingMessage[]
-  /** A batch with a record for each of `messages`, or nothing. */
+  /** A batch with one record for each entry of `messages`; empty if there are none. */
   readonly records: Uint8Array
 }
 
-/** Wants the answer to a {@link HalfPoll} now. */
+/** Ends a {@link HalfPoll}, so that its reply is sent immediately. */
 export interface HalfPollEnd extends Message {
   readonly kind: 'half-poll-end'
   readonly group: string

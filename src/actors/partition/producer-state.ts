@@ -1,41 +1,41 @@
 /**
- * What a partition remembers of its idempotent producers: the last batches of each, so that a batch sent twice is stored once; and its last
- * marker, by which batches and markers of earlier transactions are known. Derived from the log alone, so leader and followers, and a
- * restarted leader, agree on it.
+ * A partition's state for each idempotent producer. The last batches let a retried batch be stored only once, and the
+ * last marker identifies late batches and markers of earlier transactions. The state is derived from the log alone, so
+ * the leader, the followers and a restarted leader agree on it.
  */
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { DescribedProducer } from './messages.ts'
 
-/** Batches per producer that are recognised when they come again: what clients may have in flight at most. */
+/** The number of batches per producer whose retries are recognised. Clients have at most this many in flight. */
 const batchesKept = 5
 const sequenceModulus = 2 ** 31
-/** Producers whose sequences one partition remembers, unless told otherwise. */
+/** The default limit on the producers that one partition remembers. */
 export const producersMaxDefault = 50_000
 
 interface Producer {
   epoch: number
   /** Oldest first, at most {@link batchesKept}. */
   batches: Batch[]
-  /** Timestamp of the newest batch or marker, milliseconds since 1970: decides expiry. */
+  /** The timestamp of the newest batch or marker, in milliseconds since 1970. It decides when the producer expires. */
   lastTimestamp: number
-  /** The last sequence before `batches`, if that is known: what counts when the log is cut below all of them. */
+  /** The last sequence before `batches`, if known. It applies when a truncation removes all of `batches`. */
   floor: Floor | undefined
-  /** Undefined: no transaction of it has ended here, as far as is known. */
+  /** The producer's last marker, or undefined if none is known. */
   ended: Ended | undefined
-  /** The `settledEnd` by which earlier markers were forgotten last. */
+  /** The `settledEnd` at which earlier markers were last pruned. */
   settledEnd: number
 }
 
 /** The producer's last marker. */
 export interface Ended {
-  /** Of the transaction. */
+  /** The transaction's number. */
   readonly number: number
-  /** Batches of an earlier one are late. */
+  /** The marker's epoch. Batches with a lower epoch are late. */
   readonly epoch: number
-  /** In which its coordinator led. */
+  /** The term of the coordinator that sent the marker. */
   readonly coordinatorTerm: number
   readonly offset: number
-  /** Counts again if the log is cut below this one; undefined where that cannot be. */
+  /** The previous marker, which applies again if this one is truncated. Undefined once that cannot happen. */
   before: Ended | undefined
 }
 
@@ -52,7 +52,7 @@ interface Batch {
   readonly lastOffset: number
 }
 
-/** What is known of a producer without its batches and markers at and above `end`; undefined: nothing. */
+/** Returns a producer's state without its batches and markers at or above `end`, or undefined if nothing remains. */
 function producerBefore (producer: Producer, end: number): Producer | undefined {
   const { batches, floor } = producer
   let { ended } = producer
@@ -65,11 +65,11 @@ function producerBefore (producer: Producer, end: number): Producer | undefined 
   return ended === undefined ? undefined : { ...producer, epoch: ended.epoch, batches: left, floor: undefined, ended }
 }
 
-/** The last sequence that it wrote, and where that ended; undefined: that is not known. */
+/** Returns the producer's last sequence and its offset, or undefined if they are unknown. */
 const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'lastOffset'> | undefined =>
   batches.at(-1) ?? floor
 
-/** Only the newest marker below `end`, where the log is not cut, can count again. */
+/** Prunes old markers. The log is never truncated below `end`, so only the newest marker below it can apply again. */
 function forgetSettled (producer: Producer, end: number): void {
   let settled = producer.ended
   while (settled !== undefined && settled.offset >= end) settled = settled.before
@@ -80,21 +80,21 @@ function forgetSettled (producer: Producer, end: number): void {
 const isLate = ({ epoch, ended }: Producer, batchEpoch: number): boolean =>
   batchEpoch < epoch || (ended !== undefined && batchEpoch < ended.epoch)
 
-/** Whether everything that the producer ever wrote is among what is known of it, or was forgotten before. */
+/** Returns whether the producer's known batches reach back to the start of its sequence. */
 function isWhole ({ batches, floor }: Producer): boolean {
   return floor === undefined && (batches.length === 0 || batches[0]!.baseSequence === 0)
 }
 
-/** Whether a producer that was cut back to `before` goes on with a sequence that nobody knows. */
+/** Returns whether truncating the producer's state to `before` leaves its next sequence unknown. */
 const isLost = (producer: Producer, before: Producer | undefined): boolean =>
   (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
 
 const floorAt = (epoch: number, { lastSequence, lastOffset }: Batch): Floor => ({ epoch, lastSequence, lastOffset })
 
-/** In a snapshot. Last sequences came later; only producers with markers have the last field, newest first. */
+/** A producer in a snapshot. Older snapshots lack `floor`. Only producers with markers have `ended`, newest first. */
 type Row = [id: number, epoch: number, lastTimestamp: number, batches: number[], floor?: number[], ended?: number[]]
 
-/** What the log's newest state says about a batch that wants in. */
+/** The result of checking an incoming batch against the state at the log's end. */
 export type SequenceCheck =
   { readonly kind: 'next' } |
   { readonly kind: 'duplicate', readonly baseOffset: number, readonly lastOffset: number } |
@@ -114,12 +114,16 @@ export class ProducerState {
   readonly #producers = new Map<number, Producer>()
   readonly #producersMax: number
   readonly #isOpen: (producerId: number) => boolean
-  /** No producer with a higher id was ever forgotten. Ids are given out in ascending blocks, so new producers soon have higher ones. */
+  /**
+   * The highest producer id that was ever forgotten. Ids are allocated in ascending blocks, so new producers soon have
+   * higher ones.
+   */
   #forgottenMax = -1
 
   /**
-   * @param producersMax  producers remembered; with one more, the one that appended longest ago is forgotten
-   * @param isOpen        whether a producer has an open transaction: it is never forgotten for its age, nor for room
+   * @param producersMax  the maximum number of producers; beyond it, the least recently active one is evicted
+   * @param isOpen        returns whether a producer has an open transaction; such a producer is never expired or
+   *   evicted
    */
   constructor (producersMax = producersMaxDefault, isOpen: (producerId: number) => boolean = () => false) {
     this.#producersMax = producersMax
@@ -131,13 +135,13 @@ export class ProducerState {
   }
 
   /**
-   * Says whether a batch is the producer's next, one that is stored already, or neither. Changes nothing.
+   * Classifies a batch as the producer's next one, a duplicate, out of order, or from an old epoch. Changes no state.
    *
-   * A new producer, and a raised epoch, start at sequence 0: another batch than the first may come first, as clients have several under
-   * way, when the first one was refused because there was no leader a moment ago. Whoever may have been forgotten (expired, or for room)
-   * goes on with any sequence: the log holds nothing that could contradict it.
+   * A new producer or epoch must start at sequence 0. Clients have several batches in flight, so a later batch can
+   * arrive first, for example if the first was rejected while there was no leader. A producer that may have been
+   * expired or evicted can continue with any sequence, because the log holds nothing that could contradict it.
    *
-   * Source: Kafka's idempotent producer (KIP-98, KIP-360), which takes any sequence of a new one too.
+   * Source: Kafka's idempotent producer (KIP-98, KIP-360), which accepts any sequence from a new producer too.
    */
   check (producerId: number, epoch: number, baseSequence: number, lastOffsetDelta: number): SequenceCheck {
     const producer = this.#producers.get(producerId)
@@ -159,7 +163,10 @@ export class ProducerState {
     return outOfOrder
   }
 
-  /** Takes in a batch that stands in the log. Called for each idempotent batch, in the log's order, by leader, follower and replay alike. */
+  /**
+   * Applies a batch that is in the log. The leader, followers and replay all call it for each idempotent batch, in log
+   * order.
+   */
   update (
     producerId: number,
     epoch: number,
@@ -186,13 +193,13 @@ export class ProducerState {
   }
 
   /**
-   * Takes in a marker that stands in the log.
-   * @param settledEnd  exclusive: the log is not cut below
+   * Applies a marker that is in the log.
+   * @param settledEnd  the log is never truncated below this offset
    */
   end (producerId: number, ended: Omit<Ended, 'before'>, timestamp: number, settledEnd: number): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, ended.epoch, timestamp)
     producer.ended = { ...ended, before: producer.ended }
-    // While a log is replayed nothing is settled: looking through all that came before would take longer with each marker.
+    // Nothing is settled during replay, so pruning for every marker would walk an ever longer chain.
     if (settledEnd > producer.settledEnd) forgetSettled(producer, settledEnd)
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
@@ -203,13 +210,13 @@ export class ProducerState {
     return producer !== undefined && lastOf(producer) !== undefined
   }
 
-  /** Whether batches of this epoch come too late: the producer has a higher one. */
+  /** Whether batches of this epoch are fenced, because the producer has a higher epoch. */
   isOld (producerId: number, epoch: number): boolean {
     const producer = this.#producers.get(producerId)
     return producer !== undefined && isLate(producer, epoch)
   }
 
-  /** The producer's last marker; undefined: none is known. */
+  /** Returns the producer's last marker, or undefined if none is known. */
   endedOf (producerId: number): Ended | undefined {
     return this.#producers.get(producerId)?.ended
   }
@@ -231,7 +238,7 @@ export class ProducerState {
     }))
   }
 
-  /** Forgets batches and markers at or above `endOffset`: the log was cut there. */
+  /** Forgets the batches and markers at or above `endOffset`, where the log was truncated. */
   truncate (endOffset: number): void {
     for (const [id, producer] of this.#producers) {
       const before = producerBefore(producer, endOffset)
@@ -252,7 +259,7 @@ export class ProducerState {
     }
   }
 
-  /** Whoever may have written: what is known of them is old, or nothing. */
+  /** Forgets all producers after a gap in the log, in which any producer may have written. */
   forgetAll (): void {
     this.#producers.clear()
     this.#forgottenMax = Infinity
@@ -264,8 +271,8 @@ export class ProducerState {
   }
 
   /**
-   * The state as bytes, for the log's producer snapshot; without what stands at or above `below`.
-   * @param settledEnd  exclusive: the log is not cut below
+   * Encodes the state for the log's producer snapshot, without the batches and markers at or above `below`.
+   * @param settledEnd  the log is never truncated below this offset
    */
   snapshot (below = Infinity, settledEnd = 0): Uint8Array {
     const rows: unknown[] = []
@@ -293,11 +300,11 @@ export class ProducerState {
     return encode([forgottenMax, ...rows])
   }
 
-  /** Replaces the state by one that {@link snapshot} gave. @throws on bytes that are none */
+  /** Replaces the state with one that {@link snapshot} returned. @throws if the bytes are not a snapshot */
   restore (bytes: Uint8Array): void {
     this.#producers.clear()
     const rows = decode<Array<number | Row>>(bytes)
-    // What is older does not say whom it had forgotten.
+    // Older snapshots do not record the highest forgotten id.
     this.#forgottenMax = typeof rows[0] === 'number' ? rows.shift() as number : Infinity
     for (const [id, epoch, lastTimestamp, numbers, last = [], markers = []] of rows as Row[]) {
       const batches: Batch[] = []
@@ -324,7 +331,7 @@ export class ProducerState {
     }
   }
 
-  /** Rare: reached only with more live producers than the bound. */
+  /** Evicts the least recently active producer. The linear scan runs only when the limit on producers is reached. */
   #forgetOldest (): void {
     let oldest: number | undefined
     let timestamp = Infinity

@@ -1,4 +1,7 @@
-/** Stands in for a partition whose log is damaged: it answers every request with a storage error, so that nothing unsound is served. */
+/**
+ * Replaces a partition whose log is damaged. It rejects every request with a storage error, so that no corrupt data is
+ * served.
+ */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Actor, Outbox } from '../../runtime/actor.ts'
 import { expectsReply, type PartitionRequest, rejection } from './messages.ts'

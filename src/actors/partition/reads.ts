@@ -1,4 +1,4 @@
-/** What a replica answers about its log to who wants to read: where bytes lie, which offset a moment has, where a term ended. */
+/** Serves a replica's read requests: the location of records, the offset for a timestamp, and the end of an epoch. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset, Term } from '../../base/domain/ids.ts'
 import type { ReadPlan } from '../../log/read-plan.ts'
@@ -16,7 +16,7 @@ import {
 } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 
-/** Of one plan: where more begin, the plan ends. */
+/** The maximum number of aborted ranges in one read plan. The plan ends where the next range begins. */
 const abortedRangesMax = 1000
 
 export class Reads {
@@ -29,8 +29,8 @@ export class Reads {
   }
 
   /**
-   * The first offset that readers are shown. The log itself begins there a little later, when the disk has taken its new start. A new
-   * leader does not know yet which deletions its predecessor has answered, so it counts all that stand in its log.
+   * The first offset visible to readers. The log's own start follows a little later, once it is durable. A new leader
+   * does not know yet which deletions its predecessor acknowledged, so it applies all that are in its log.
    */
   get #start (): Offset {
     const { log, established } = this.#replica
@@ -38,26 +38,35 @@ export class Reads {
     return Math.max(log.logStartOffset, established ? starts.committed : starts.last) as Offset
   }
 
-  /** Exclusive: what readers are shown. A majority may have it on disk before this leader has, and nothing would tell them when it has too. */
+  /**
+   * The exclusive end of the offsets visible to readers. It is capped at the durable end offset: a majority may have a
+   * batch on disk before the leader does, and nothing would wake the readers once the leader has it too.
+   */
   get end (): Offset {
     return Math.min(this.#replica.highWatermark, this.#replica.log.durableEndOffset) as Offset
   }
 
-  /** Returns the end of what readers of committed messages are shown below `end`: where the oldest transaction begins whose outcome is not certain. */
+  /**
+   * Returns the limit for read-committed consumers, at most `end`: the first offset of the oldest undecided
+   * transaction.
+   */
   #lastStableOffset (end: Offset): Offset {
     const { transactions } = this.#state
-    // Its first batch may have gone with the log's start.
+    // The transaction's first batch may be below the log start offset.
     return transactions === undefined
       ? end
       : Math.min(end, Math.max(this.#start, transactions.lastStableOffset(end))) as Offset
   }
 
-  /** Exclusive: the end of what clients wait for. Behind it stand only batches that they are not given. */
+  /** The exclusive end of the records that clients wait for. Only hidden batches follow it. */
   get visibleEnd (): Offset {
     return this.#replica.log.visibleEnd(this.end)
   }
 
-  /** As {@link visibleEnd}, for readers of committed messages. What was aborted is worth an answer: it takes them to the end. */
+  /**
+   * Like {@link visibleEnd}, for read-committed consumers. Aborted records also wake a fetch, because the response
+   * advances the consumer past them.
+   */
   get visibleLastStableOffset (): Offset {
     return this.#replica.log.visibleEnd(this.#lastStableOffset(this.end))
   }
@@ -67,7 +76,10 @@ export class Reads {
     return { bytes: log.bytes, lag: Math.max(0, highWatermark - log.logEndOffset) }
   }
 
-  /** Why a request that is for the leader cannot be answered here. @param clientEpoch  the leader epoch that the client believes in; -1: none */
+  /**
+   * Returns the error code for a leader-only request, or 0 if this replica can serve it.
+   * @param clientEpoch  the client's current leader epoch, or -1 for none
+   */
   leaderProblem (clientEpoch: number): number {
     return this.#replica.readable ? this.#epochProblem(clientEpoch) : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
@@ -79,13 +91,15 @@ export class Reads {
   }
 
   /**
-   * Why this fetch cannot be answered here: a follower may, if the client takes it, once it knows what its leader has committed.
+   * Returns the error code for a fetch, or 0 if this replica can serve it. A follower can if the client allows that,
+   * and once it knows what its leader has committed.
    *
-   * @param confirmed  this leads: a majority has said so since the fetch came
+   * @param confirmed  a majority has confirmed this replica's leadership since the fetch arrived
    */
   fetchProblem ({ leaderEpoch, lastFetchedEpoch = -1, replicaOk }: Fetch, confirmed = false): number {
     const { readable, role, leader, established, term } = this.#replica
-    // Either a successor wrote what the client has read, and this leader has not heard of it, or it read another log of this name.
+    // The client has read either from a newer leader that this replica has not heard of, or from another log with the
+    // same name.
     if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
     if (readable) return this.#epochProblem(leaderEpoch)
     if (replicaOk !== true || role !== 'follower' || leader === 0 || !established) {
@@ -94,7 +108,7 @@ export class Reads {
     return this.#epochProblem(leaderEpoch)
   }
 
-  /** The fetch is for a leader, and beyond the log's end or its latest epoch. */
+  /** Returns whether this replica leads and the fetch is beyond the log's end offset or latest epoch. */
   isBeyond (fetch: Fetch): boolean {
     const { readable, log, term } = this.#replica
     if ((fetch.lastFetchedEpoch ?? -1) > term) return this.leaderProblem(fetch.leaderEpoch) === ErrorCode.NONE
@@ -102,7 +116,9 @@ export class Reads {
       this.#diverging(fetch) === null
   }
 
-  /** @param confirmed  this leads: nobody else can, or a majority has said so since the fetch came */
+  /**
+   * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the fetch arrived
+   */
   respondToFetch (fetch: Fetch, out: Outbox, confirmed = false): void {
     const { log, readable } = this.#replica
     const highWatermark = this.end
@@ -111,15 +127,16 @@ export class Reads {
     const { replyTo, correlation, offset } = fetch
     let errorCode = this.fetchProblem(fetch, confirmed)
     const diverging = errorCode === ErrorCode.NONE ? this.#diverging(fetch) : null
-    // Clients begin anew somewhere else when they are told this. Who may be behind its reader, a follower or a leader that perhaps has
-    // a successor, has nothing for it instead.
+    // OFFSET_OUT_OF_RANGE makes clients reset their position. A follower or an unconfirmed leader may be behind the
+    // client, so it returns an empty response instead.
     const beyond = readable && offset > log.logEndOffset && confirmed
     const outside = offset < logStartOffset || beyond
-    // A follower may have removed what others still have. Whether it is gone is the leader's to say: some clients would begin anew at once.
+    // A follower may have removed records that other replicas still have. Only the leader reports them as out of range,
+    // because some clients would reset their position at once.
     if (errorCode === ErrorCode.NONE && diverging === null && outside) {
       errorCode = readable ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
-    // Above the high watermark nothing is shown, also while a new leader does not know yet how far that is.
+    // Nothing above the high watermark is served, even while a new leader is still establishing it.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
       ? this.#plan(fetch, end) ?? null
@@ -144,16 +161,19 @@ export class Reads {
     return log.read(offset as Offset, bytesMax, aborted.end as Offset, aborted.ranges)
   }
 
-  /** The client has records that are not in this log: it read them from a leader that lost them before they were committed. */
+  /**
+   * Detects that the client has records which are not in this log, because it read them from a leader that lost them
+   * before they were committed.
+   */
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // Whoever leads in a term loses nothing of it. A single replica has nothing of it before somebody writes.
+    // A leader never loses entries of its own term. A sole replica has no entry of its term until a client writes.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
-    // A follower may be behind its reader: only where a later term has begun is what it lacks of this one no part of the log.
+    // A follower may just be behind the client. It can detect divergence only once its log has a later term.
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
     const end = log.epochEndOffset(lastFetchedEpoch as Term)
-    if (end === undefined) return null // older than anything here: retention took it
+    if (end === undefined) return null // retention has removed that epoch
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
   }
 
@@ -180,22 +200,25 @@ export class Reads {
         return respond(ErrorCode.NONE, -1)
       default:
     }
-    // Until the mark is known to be no older than what an earlier leader told, what lies above it may be what is asked for.
+    // A new leader's high watermark may be lower than one that its predecessor reported, so the requested offset may
+    // lie above it.
     if (!established) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     const end = committedOnly === true ? this.#lastStableOffset(highWatermark) : highWatermark
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
   }
 
-  /** The question is for a leader, and about an epoch that has not begun here. */
+  /** Returns whether this replica leads and the request is for an epoch above its term. */
   isFutureEpoch ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
     return leaderEpoch > this.#replica.term && this.leaderProblem(currentLeaderEpoch) === ErrorCode.NONE
   }
 
   /**
-   * An epoch above the present one has no end. Clients then begin anew, so it is said only when it is sure that there is no successor.
+   * Replies with the end offset of an epoch. A future epoch has none, and that reply makes clients reset their
+   * position. It is therefore sent only once it is certain that no newer leader exists.
    *
-   * @param confirmed  this leads: nobody else can, or a majority has said so since the question came
+   * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the request
+   *   arrived
    */
   epochEnd (request: EpochEnd, out: Outbox, confirmed = false): void {
     const { replyTo, correlation, leaderEpoch, currentLeaderEpoch } = request
@@ -205,7 +228,8 @@ export class Reads {
       : this.leaderProblem(currentLeaderEpoch)
     let end = { term: -1, endOffset: -1 }
     if (errorCode === ErrorCode.NONE && leaderEpoch >= 0 && leaderEpoch <= term) {
-      // Of an epoch before all that is left nothing lies behind the log's start: who has read up to there reads on.
+      // An epoch older than all retained ones ends at the log start offset, so a client that has read that far
+      // continues.
       end = leaderEpoch === term
         ? { term, endOffset: log.logEndOffset }
         : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#start }

@@ -1,19 +1,19 @@
 /**
- * Which threads a partition's requests come from, and whether it would be better off on another one: a request that stays
- * on its thread costs a fraction of one that wakes another.
+ * Counts which threads a partition's requests come from, and decides whether the partition should move. A request that
+ * stays on its thread costs a fraction of one that wakes another thread.
  */
 import type { ThreadIndex } from '../../base/domain/ids.ts'
 
-/** A window is judged when this many requests have come and it is this old. */
+/** A window is evaluated after a multiple of this many requests, once it is `windowMs` old. */
 const requestsPerCheck = 128
 const windowMs = 200
-/** With fewer requests a second a move would cost more than it saves. */
+/** Below this request rate a move would cost more than it saves. */
 const requestsPerSecondMin = 200
-/** Share of a window's requests that must come from the one other thread. */
+/** The share of a window's requests that must come from a single other thread. */
 const shareMin = 0.9
-/** Windows in a row in which that must hold. */
+/** The number of consecutive windows in which the same thread must reach that share. */
 const windowsMin = 2
-/** A partition stays at least this long where it was first put, and this long where it moved to. */
+/** The minimum time that a partition stays on its first thread, and on a thread that it has moved to. */
 const firstStayMs = 500
 const stayMs = 10_000
 
@@ -26,7 +26,7 @@ export class Traffic {
   #candidate = -1
   #windows = 0
 
-  /** @param options.fresh  the partition was not moved here, nor restarted */
+  /** @param options.fresh  the partition has been neither moved nor restarted */
   constructor (options: { own: ThreadIndex, threads: number, now: number, fresh: boolean }) {
     this.#own = options.own
     this.#counts = new Float64Array(options.threads)
@@ -36,7 +36,7 @@ export class Traffic {
 
   /**
    * Counts a request, and returns the thread that the partition should move to, if there is one.
-   * @param thread  of the connection that brought it: the id of its network actor
+   * @param thread  the thread of the request's connection, which equals the id of its network actor
    */
   count (thread: number, now: number): ThreadIndex | undefined {
     if (thread >= this.#counts.length) return undefined

@@ -1,16 +1,17 @@
 /**
- * The transactions of a partition as its log tells them: which are open, how far readers of committed messages may read, and what was
- * aborted below that.
+ * A partition's transaction state, derived from its log: the open transactions, the last stable offset, and the aborted
+ * ranges below it.
  *
  * ```
  *  a a b a b A b c B c c     a, b, c: batches of three producers;  A, B: markers
  *  |   |     |     |
- *  |   |     |     marker of b, not settled yet: b is the oldest that may still change
- *  |   stable end
+ *  |   |     |     marker of b, not settled yet: b is the oldest transaction that may still change
+ *  |   |     abort marker of a, settled
+ *  |   last stable offset
  *  an aborted range, from the first batch to the marker
  * ```
- * A marker counts as soon as it stands in the log, and for good when it is *settled*: committed, and durable here. What was aborted in closed
- * segments goes into their files, see `aborted-filing.ts`.
+ * A marker takes effect as soon as it is in the log. It is final once it is *settled*: committed, and durable on this
+ * replica. The aborted ranges of closed segments move into files; see `aborted-filing.ts`.
  */
 import type { Offset } from '../../base/domain/ids.ts'
 import type { AbortedRange } from '../../log/aborted-range.ts'
@@ -20,16 +21,16 @@ interface Transaction {
   readonly producerId: number
   readonly epoch: number
   readonly first: number
-  /** As its coordinator counts it. Only a leader knows it, who has asked; it is in no snapshot. */
+  /** The coordinator's number for the transaction. Only a leader that has asked knows it, and snapshots omit it. */
   number: number | undefined
-  /** When this leader looked at open transactions and found it, by the monotonic clock; undefined: not yet. */
+  /** The monotonic time at which the check for hanging transactions first saw this one; undefined until then. */
   seenMs: number | undefined
-  /** Infinity: it is open. */
+  /** The offset of the marker, or Infinity while the transaction is open. */
   marker: number
   isCommit: boolean
 }
 
-/** So many more than are left each time are no reason to look which can be forgotten. */
+/** Settled transactions are pruned when the list has doubled since the last pruning, plus this many entries. */
 const packedMin = 64
 
 export type TransactionsSnapshot = readonly [
@@ -41,22 +42,22 @@ export type TransactionsSnapshot = readonly [
 ]
 
 export class Transactions {
-  /** By their first offset. Those before {@link #front} are settled. */
+  /** The transactions in order of their first offset. Those before {@link #front} are settled. */
   #transactions: Transaction[] = []
   #front = 0
-  /** How many there were when settled ones were forgotten last. */
+  /** The length of the list after it was last pruned. */
   #packedCount = 0
   readonly #open = new Map<number, Transaction>()
-  /** Have a marker that is not settled, in the order of markers. */
+  /** The transactions whose marker is not settled yet, in marker order. */
   #ended: Transaction[] = []
-  /** Of markers that are settled, from {@link filedEnd} on. */
+  /** The aborted ranges of settled markers, from {@link filedEnd} on. */
   #aborted = new AbortedRanges()
-  /** Base and end of each closed segment in which something was aborted, and whose file says what. */
+  /** The base and end offset of each closed segment that has a file of aborted ranges. */
   #filed: number[] = []
   #filedEnd = 0
   #settledEnd = 0
 
-  /** Exclusive: markers below count for good. */
+  /** Markers below this offset are final. */
   get settledEnd (): number {
     return this.#settledEnd
   }
@@ -67,28 +68,31 @@ export class Transactions {
     return this.#aborted.count
   }
 
-  /** The first offset of what the producer has open; undefined: nothing. */
+  /** Returns the first offset of the producer's open transaction, or undefined if there is none. */
   openFrom (producerId: number): number | undefined {
     return this.#open.get(producerId)?.first
   }
 
-  /** The epoch of what the producer has open; undefined: nothing. */
+  /** Returns the epoch of the producer's open transaction, or undefined if there is none. */
   openEpoch (producerId: number): number | undefined {
     return this.#open.get(producerId)?.epoch
   }
 
-  /** The number of what the producer has open; undefined: nothing, or nobody has said it. */
+  /** Returns the number of the producer's open transaction, or undefined if there is none or its number is unknown. */
   openNumber (producerId: number): number | undefined {
     return this.#open.get(producerId)?.number
   }
 
-  /** The coordinator has said which transaction the producer has open. */
+  /** Records the number that the coordinator reported for the producer's open transaction. */
   setNumber (producerId: number, number: number): void {
     const open = this.#open.get(producerId)
     if (open !== undefined) open.number = number
   }
 
-  /** Returns the producers whose transactions were open `openMsMax` ago already. Call it now and then: each is noticed by a call. */
+  /**
+   * Returns the producers whose transactions have been open for at least `openMsMax`. Call it periodically, because a
+   * transaction's age counts from the first call that sees it.
+   */
   hanging (now: number, openMsMax: number): number[] {
     const found: number[] = []
     for (const transaction of this.#open.values()) {
@@ -98,13 +102,15 @@ export class Transactions {
     return found
   }
 
-  /** Returns the producers whose transactions began under an earlier leader, and whose coordinators have not answered. */
+  /**
+   * Returns the producers whose transactions began under an earlier leader, and whose coordinators have not replied.
+   */
   inherited (): number[] {
     return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId)
       .toArray()
   }
 
-  /** A batch of a transaction stands in the log. */
+  /** Applies a transactional batch that is in the log. */
   wrote (producerId: number, epoch: number, offset: number): void {
     if (this.#open.has(producerId)) return
     const transaction = {
@@ -120,7 +126,10 @@ export class Transactions {
     this.#open.set(producerId, transaction)
   }
 
-  /** A marker stands in the log. There may be nothing that it ends; one that aborts is kept from readers all the same. */
+  /**
+   * Applies a marker that is in the log. An abort marker without an open transaction still gets an aborted range, which
+   * hides it from readers.
+   */
   ended (producerId: number, epoch: number, offset: number, isCommit: boolean): void {
     if (isCommit && !this.#open.has(producerId)) return
     this.wrote(producerId, epoch, offset)
@@ -131,7 +140,7 @@ export class Transactions {
     this.#ended.push(transaction)
   }
 
-  /** What stands below `end` is committed, and durable here. */
+  /** Settles the markers below `end`, up to which the log is committed and durable on this replica. */
   settle (end: number): void {
     if (end <= this.#settledEnd) return
     this.#settledEnd = end
@@ -142,7 +151,7 @@ export class Transactions {
     if (this.#transactions.length >= 2 * this.#packedCount + packedMin) this.#pack()
   }
 
-  /** Forgets what is settled, also behind a transaction that stays open for long. */
+  /** Prunes all settled transactions, including those after a transaction that stays open for long. */
   #pack (): void {
     this.#transactions = this.#transactions.filter(({ marker }) => marker >= this.#settledEnd)
     this.#front = 0
@@ -155,14 +164,18 @@ export class Transactions {
     if (!isCommit) this.#aborted.add({ producerId, first, marker })
   }
 
-  /** Exclusive: up to here the outcome of all transactions is certain. @param end  exclusive: what is committed, and durable here */
+  /**
+   * Returns the offset below which all transactions are decided.
+   * @param end  the exclusive offset up to which the log is committed and durable on this replica
+   */
   lastStableOffset (end: number): number {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
   }
 
   /**
-   * See {@link AbortedRanges.touching}. Without `ranges` the file beside the segment that has `start` says what they are.
-   * @param end  exclusive, at most the stable end
+   * See {@link AbortedRanges.touching}. If `ranges` is null, they are in the file beside the segment that holds
+   * `start`.
+   * @param end  exclusive, and at most the last stable offset
    */
   abortedIn (
     start: number,
@@ -178,25 +191,28 @@ export class Transactions {
     return next % 2 === 1
   }
 
-  /** Exclusive: what was aborted in the segments below is in their files. */
+  /** The aborted ranges of the segments below this offset are in files. */
   get filedEnd (): number {
     return this.#filedEnd
   }
 
-  /** What was aborted in the next closed segment is in its file, durably; or nothing was. @param end  at most the stable end */
+  /**
+   * Records that the next closed segment has its aborted ranges durably in a file, or has none.
+   * @param end  at most the last stable offset
+   */
   filed (base: number, end: number, hasFile: boolean): void {
     if (hasFile) this.#filed.push(base, end)
     this.#filedEnd = end
     this.#aborted.forgetBefore(end)
   }
 
-  /** The log begins at `start` now: nobody asks for what was aborted before. */
+  /** Drops the aborted ranges below the new log start offset, which no fetch needs any more. */
   forgetBefore (start: number): void {
     this.#aborted.forgetBefore(start)
     while (this.#filed.length > 0 && this.#filed[1]! <= start) this.#filed.splice(0, 2)
   }
 
-  /** The log was cut, at or above {@link settledEnd}: transactions whose marker is gone are open again. */
+  /** Handles a truncation at or above {@link settledEnd}. Transactions that lose their marker are open again. */
   truncate (end: Offset): void {
     while (this.#transactions.length > 0 && this.#transactions.at(-1)!.first >= end) {
       const transaction = this.#transactions.pop()!
@@ -209,7 +225,9 @@ export class Transactions {
     }
   }
 
-  /** @param isWhole  false: for a log that begins anew, which opens transactions at the first batch that it gets */
+  /**
+   * @param isWhole  false for a log that is reset, which reopens each transaction at the first batch that it receives
+   */
   snapshot (isWhole: boolean): TransactionsSnapshot {
     if (!isWhole) return [0, [], [], 0, []]
     return [

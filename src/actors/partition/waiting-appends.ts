@@ -1,7 +1,7 @@
 /**
- * Appends that wait for their batch to be committed, oldest first, in flat arrays so that waiting costs no object.
- * Their end offsets never decrease: a duplicate of an uncommitted batch is queued behind what came before it,
- * which makes its answer later than needed and never too early.
+ * A queue of appends that wait for their commit, oldest first. It uses flat arrays, so that waiting allocates no
+ * object. End offsets never decrease: a duplicate of an uncommitted batch is queued behind all earlier appends, so its
+ * reply may be later than necessary but is never early.
  */
 import type { ActorId, Offset } from '../../base/domain/ids.ts'
 
@@ -29,7 +29,7 @@ export class WaitingAppends {
     this.#count++
   }
 
-  /** Hands every append that ends at or below `end` to `respond`, and forgets it. */
+  /** Removes every append that ends at or below `end`, and passes it to `respond`. */
   take (
     end: number,
     respond: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void

@@ -1,27 +1,27 @@
 /**
- * The date, as far as it is believed. A clock that jumps ahead by more than a minute is believed after a minute: it may be put right before,
- * and a message that was delivered too early cannot be taken back. Until then the date goes on from where it was.
- * A clock that steps back is believed at once, and so is one that returns from such a step.
+ * The wall clock, guarded against forward jumps. A jump ahead of more than a minute is accepted only after it has
+ * lasted a minute, because the clock may be corrected and an early delivery cannot be undone. Until then the date
+ * advances from its old value. A step back is accepted at once, and so is the return from such a step.
  */
 import type { ClockJump } from './messages.ts'
 
 const jumpMsMax = 60_000
 const confirmationMs = 60_000
-/** For so long after a step back, a step to the date that was left counts as its correction. */
+/** For this long after a step back, a jump to the original date counts as its correction. */
 const returnMsMax = 3_600_000
 
 export class GuardedDate {
   readonly #wallMs: () => number
   readonly #isTrusted: boolean
   #dateMs: number
-  /** The monotonic moment of that date. */
+  /** The monotonic time at which `#dateMs` was computed. */
   #at: number | undefined
-  /** When the clock was last seen right, while it is ahead. */
+  /** While the clock is ahead: the monotonic time of the last reading before the jump. */
   #aheadSince: number | undefined
-  /** The date that the last step back left, and the monotonic moment of that. */
+  /** The date just before the last step back, and the monotonic time of that step. */
   #left = { dateMs: 0, at: -Infinity }
 
-  /** @param isTrusted  every jump is meant, as with a date that is moved by hand */
+  /** @param isTrusted  whether every jump is intentional, as with a manual clock */
   constructor (wallMs: () => number, isTrusted = false) {
     this.#wallMs = wallMs
     this.#isTrusted = isTrusted
@@ -29,7 +29,8 @@ export class GuardedDate {
   }
 
   /**
-   * Call it about every second: the minute of doubt counts from the last call before the jump.
+   * Returns the guarded date. Call it about every second, because the minute of confirmation counts from the last call
+   * before the jump.
    * @param now  monotonic milliseconds
    * @returns whole milliseconds since 1970
    */
@@ -46,7 +47,7 @@ export class GuardedDate {
     return Math.floor(this.#dateMs)
   }
 
-  /** Returns undefined while the clock is believed. */
+  /** Returns the forward jump that awaits confirmation, or undefined if there is none. */
   unconfirmedJump (now: number): ClockJump | undefined {
     const dateMs = this.at(now)
     return this.#aheadSince === undefined ? undefined : { dateMs, leftMs: this.#aheadSince + confirmationMs - now }

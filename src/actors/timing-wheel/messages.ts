@@ -1,43 +1,51 @@
-/** What a thread's timing wheel is told, and tells. All of it stays on the thread: nothing is encoded. */
+/** The messages to and from a thread's timing wheel. They stay on the thread, so they are never encoded. */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Request } from '../../runtime/actor.ts'
 
-/** Wants to be told when these are due. What an owner does not want any more, it passes over when it is told. */
+/**
+ * Schedules items for an owner. Single items cannot be cancelled: the owner ignores obsolete ones when they are due.
+ */
 export interface WheelAdd extends Message {
   readonly kind: 'wheel-add'
   readonly owner: ActorId
-  /** Numbers of the owner's own, and when each is due: milliseconds since 1970. Borrowed. */
+  /** Numbers that the owner chooses, and their due times in milliseconds since 1970. Both arrays are borrowed. */
   readonly items: readonly number[]
   readonly dueTimes: readonly number[]
 }
 
-/** The owner wants to be told of nothing more. */
+/** Cancels all items of the owner. */
 export interface WheelForget extends Message {
   readonly kind: 'wheel-forget'
   readonly owner: ActorId
 }
 
-/** Never answered: the owner hears of the question's end when the wheel has crashed, and with it lost all that it was told. */
+/**
+ * A request that the wheel never replies to. It fails when the wheel crashes, which tells the owner that all its items
+ * are lost.
+ */
 export interface WheelWatch extends Request {
   readonly kind: 'wheel-watch'
 }
 
-/** These are due. Borrowed. */
+/** Tells an owner that items are due. The array is borrowed. */
 export interface WheelDue extends Message {
   readonly kind: 'wheel-due'
   readonly items: readonly number[]
-  /** By the wheel's clock, milliseconds since 1970. */
+  /** The wheel's date, in milliseconds since 1970. */
   readonly nowMs: number
-  /** More may be due by now, in any order: further messages follow, of which the last has false and may be empty. */
+  /**
+   * Whether more items may already be due, in any order. If so, further messages follow. The last one has `isPartial`
+   * false and may be empty.
+   */
   readonly isPartial: boolean
 }
 
-/** The clock has jumped ahead, and the wheel goes by an earlier date for now. */
+/** An unconfirmed forward jump of the clock, during which the wheel uses an earlier date. */
 export interface ClockJump {
   /** The wheel's date, in milliseconds since 1970. */
   readonly dateMs: number
-  /** After so long it believes the clock. */
+  /** The time left until the wheel accepts the jump. */
   readonly leftMs: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tells the actors of its thread when what they have given it is due. One timer serves all of them: an idle thread with a million delayed
- * messages wakes up when the next one is due.
+ * The actor that notifies the other actors of its thread when their items are due. One timer serves them all, so an
+ * idle thread with a million delayed messages needs only the timer for the next one.
  */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
@@ -8,13 +8,16 @@ import type { Actor, Outbox, TimerId } from '../../runtime/actor.ts'
 import { TimingWheel } from '../../runtime/timing-wheel.ts'
 import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
 
-/** Entries that are handed out, moved or looked at in one turn, some milliseconds' work: other actors get theirs in between. */
+/**
+ * The maximum number of entries delivered, moved or scanned in one turn. That takes a few milliseconds, after which
+ * other actors get to run.
+ */
 const entriesMax = 10_000
-/** The wheel is made smaller in one piece: about as much work. */
+/** The maximum number of entries with which the wheel shrinks. Shrinking is one step, and takes about as long. */
 const shrinkEntriesMax = 100_000
-/** However late the next one is due: the clock may be moved meanwhile. */
+/** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
 const checkIntervalMsMax = 1000
-/** Numbers that the wheel has for owners. */
+/** The number of distinct owners that the wheel can represent. */
 const ownersMax = 65_536
 
 interface Tick extends Message {
@@ -26,22 +29,24 @@ export type TimingWheelMessage = WheelRequest | Tick
 export class TimingWheelActor implements Actor<TimingWheelMessage> {
   readonly #dateMs: (now: number) => number
   readonly #wheel: TimingWheel
-  /** By their numbers; undefined: it wants nothing more, or the number is free. */
+  /** The owners by their number. An element is undefined if the owner has departed or the number is free. */
   readonly #owners: Array<ActorId | undefined> = []
   readonly #numbers = new Map<ActorId, number>()
   readonly #freeNumbers: number[] = []
-  /** Numbers of owners that are gone, while their entries are still in the wheel. */
+  /** The numbers of departed owners whose entries are still in the wheel, and wait for the next sweep. */
   #left: number[] = []
-  /** Of these, those whose entries the present look at all entries removes. */
+  /** The numbers of departed owners whose entries the current sweep removes. */
   #leaving: number[] = []
   #sweepFrom = 0
-  /** What is due in this turn. An owner stays in it until it has been told that nothing more is due. */
+  /**
+   * The items due in this turn, by owner. An owner stays in the map until it has been told that nothing more is due.
+   */
   readonly #due = new Map<ActorId, number[]>()
   #timer: TimerId | undefined
-  /** Monotonic, as the date may step. */
+  /** The time for which the timer is set. It is monotonic, because the date may jump. */
   #timerAt = Infinity
 
-  /** @param dateMs  the date in whole milliseconds at the monotonic moment `now` */
+  /** @param dateMs  returns the date in whole milliseconds at the monotonic time `now` */
   constructor (dateMs: (now: number) => number, now: number) {
     this.#dateMs = dateMs
     this.#wheel = new TimingWheel(dateMs(now))
@@ -76,7 +81,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     for (let i = 0; i < items.length; i++) this.#wheel.insert(number, items[i]!, dueTimes[i]!)
   }
 
-  /** Its entries go in pieces; until then they are passed over. */
+  /** Removes an owner. A sweep removes its entries incrementally, and until then they are skipped. */
   #forget (owner: ActorId): void {
     const number = this.#numbers.get(owner)
     if (number === undefined) return
@@ -94,7 +99,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     else items.push(row)
   }
 
-  /** @returns whether something was due, or is and waits for the next turn */
+  /** @returns whether any item was due, or is due and waits for the next turn */
   #advance (out: Outbox, now: number): boolean {
     const nowMs = this.#dateMs(now)
     const isPartial = !this.#wheel.advance(nowMs, this.#take, entriesMax)
@@ -122,11 +127,11 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     this.#leaving = []
   }
 
-  /** @param nextMs  from now until there is something to do; Infinity: the wheel is empty */
+  /** @param nextMs  the time until the wheel has work to do, or Infinity if it is empty */
   #sleep (nextMs: number, out: Outbox, now: number): void {
     if (nextMs === Infinity) return
     const delayMs = Math.min(Math.max(0, nextMs), checkIntervalMsMax)
-    // Dates are whole milliseconds, so a timer for the same one may differ by a fraction.
+    // Dates are whole milliseconds, so two timers for the same date may differ by a fraction.
     if (this.#timerAt - (now + delayMs) < 1) return
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timerAt = now + delayMs

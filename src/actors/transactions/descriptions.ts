@@ -1,4 +1,4 @@
-/** What is told of transactions to those who do not write in them: operators, and participants that cannot tell how one has ended. */
+/** Describes transactions to operators, and to participants that do not know how a transaction ended. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type {
   DescribedTransaction,
@@ -12,7 +12,7 @@ import { isSame } from './identities.ts'
 import type { TransactionRow } from './transaction-table.ts'
 
 type Rows = ReadonlyMap<string, TransactionRow>
-/** Whether participants of the id's newest transaction lack their marker. */
+/** Returns whether any participant of the id's newest transaction still lacks its marker. */
 type LacksMarkers = (id: string) => boolean
 
 function stateOf ({ id, phase, isCommit }: TransactionRow, lacksMarkers: LacksMarkers): TransactionState {
@@ -38,7 +38,7 @@ export function describe (transactionalId: string, rows: Rows, lacksMarkers: Lac
   }
 }
 
-/** @param wallMs  the present moment */
+/** @param wallMs  the current wall-clock time */
 export function list (
   { states, producerIds, openForMs }: ListTransactions,
   rows: Rows,
@@ -61,7 +61,10 @@ export function list (
     .map(({ transactionalId, producerId, state }) => ({ transactionalId, producerId, state }))
 }
 
-/** Of the transaction that this identity wrote in, if that is the newest one of its transactional id: of earlier ones nothing is kept. */
+/**
+ * Returns the outcome of the transaction that `writer` wrote in. Only the newest transaction of each transactional id
+ * is kept, so earlier ones are `unknown`.
+ */
 export function outcomeOf (writer: Identity, rows: Rows): Pick<OutcomeKnown, 'outcome' | 'number' | 'markerEpoch'> {
   const row = rows.values().find(row => isSame(row.writer, writer))
   if (row === undefined) return { outcome: 'unknown', number: 0, markerEpoch: -1 }

@@ -1,12 +1,13 @@
 /**
- * Tells the participants of transactions how these have ended, until all of them have said that this stands in their log.
+ * Sends the markers of decided transactions to their participants, until every participant has confirmed that its
+ * marker is committed.
  *
  * ```
- *   begin ──▶ waiting, by participant ── turn end ──▶ one question ──▶ done; all participants: the transaction has ended
- *                   ▲                                     │
- *                   └──── after a pause, without end ─────┘ refused, or no answer
+ *   begin ──▶ queued by participant ── turn end ──▶ one request ──▶ done; after the last one the transaction has ended
+ *                   ▲                                    │
+ *                   └──── after a back-off, forever ─────┘ rejected, or no reply
  * ```
- * The participants that did not take their last question have few questions together: they must not hold up those of others.
+ * Participants whose last request failed share a small quota of requests, so that they cannot hold up the others.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -18,12 +19,12 @@ import type { MarkersWritten, TransactionMarker, WriteMarkers } from './messages
 import type { TransactionRow } from './transaction-table.ts'
 
 export interface EndingLimits {
-  /** That are under way. */
+  /** The maximum number of requests in flight. */
   readonly requestsMax: number
   readonly participantRequestsMax: number
-  /** Of all participants that did not take their last one. */
+  /** The maximum number of requests in flight to all participants whose last request failed. */
   readonly retriesMax: number
-  /** In one question. */
+  /** The maximum number of markers in one request. */
   readonly markersMax: number
 }
 
@@ -35,17 +36,17 @@ export const endingLimits: EndingLimits = {
 }
 
 const replyTimeoutMs = 10_000
-/** For the way to the leader and back. */
+/** The extra time allowed for the round trip to the leader. */
 const graceMs = 1000
 const retryBackOff = { firstMs: 50, msMax: 1000 }
 
 export interface EndingsOptions {
-  /** The network actor of this thread: it knows who leads a partition. */
+  /** The network actor of this thread, which routes requests to the partition leaders. */
   readonly network: ActorId
   readonly deadlines: Deadlines<Outbox>
-  /** In which the coordinator leads. */
+  /** The term in which the coordinator leads. */
   readonly term: number
-  /** Every participant of the id's newest transaction has its marker. */
+  /** Called when every participant of the id's newest transaction has its marker. */
   readonly ended: (id: string, now: number) => void
   readonly limits: EndingLimits
 }
@@ -53,10 +54,10 @@ export interface EndingsOptions {
 interface Participant {
   readonly topicId: TopicId
   readonly partition: number
-  /** By transactional id. */
+  /** The markers still to be sent, by transactional id. */
   readonly markers: Map<string, TransactionMarker>
   requestCount: number
-  /** Consecutive back-offs; 0: the participant accepted the last request. */
+  /** The number of consecutive back-offs; 0 if the participant accepted the last request. */
   failures: number
   readonly pause: Deadline<Outbox>
 }
@@ -69,13 +70,13 @@ interface MarkerRequest {
 
 export class Endings {
   readonly #options: EndingsOptions
-  /** By topic id and partition: those that lack markers. */
+  /** The participants that lack markers, by topic id and partition. */
   readonly #participants = new Map<string, Participant>()
-  /** How many participants of an id lack their marker. */
+  /** The number of participants that lack their marker, by transactional id. */
   readonly #left = new Map<string, number>()
-  /** Participants that may be asked, in turn. */
+  /** The participants that are ready for a request, in round-robin order. */
   readonly #ready = new Set<Participant>()
-  /** The same for those that did not take the last question. */
+  /** The participants that are ready for a retry after a failed request. */
   readonly #retried = new Set<Participant>()
   readonly #inFlight = new Map<number, MarkerRequest>()
   #retries = 0
@@ -84,12 +85,12 @@ export class Endings {
     this.#options = options
   }
 
-  /** Participants of the id's newest transaction lack their marker. */
+  /** Returns whether any participant of the id's newest transaction still lacks its marker. */
   has (id: string): boolean {
     return this.#left.has(id)
   }
 
-  /** The end of a transaction is committed: as the row says. */
+  /** Queues the markers of a transaction whose outcome, given by the row, is committed. */
   begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
     const marker = { producerId: writer!.producerId, epoch, number, isCommit, coordinatorTerm: this.#options.term }
     this.#left.set(id, participants.count)
@@ -103,7 +104,10 @@ export class Endings {
     out.turnEnd()
   }
 
-  /** Asks whoever may be asked. Markers of one turn for one participant go together: call it at the end of a turn. */
+  /**
+   * Sends requests to the ready participants. Call it at the end of a turn, so that the turn's markers for one
+   * participant share a request.
+   */
   send (out: Outbox): void {
     const { requestsMax, participantRequestsMax, retriesMax } = this.#options.limits
     for (const participant of this.#retried) {
@@ -115,14 +119,14 @@ export class Endings {
       if (this.#inFlight.size >= requestsMax) break
       this.#ask(participant, out)
       this.#ready.delete(participant)
-      // What is left has its turn after the others.
+      // A participant with more markers goes to the back of the queue.
       if (participant.markers.size > 0 && participant.requestCount < participantRequestsMax) {
         this.#ready.add(participant)
       }
     }
   }
 
-  /** @returns whether it was the answer to one of its questions */
+  /** @returns whether the reply belongs to a `write-markers` request in flight */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     const request = this.#inFlight.get(reply.correlation)
     if (request === undefined) return false
@@ -163,7 +167,7 @@ export class Endings {
     return participant
   }
 
-  /** Lets it be asked, if there is something to say and nothing against it. */
+  /** Marks the participant as ready if it has markers to send, is not backing off, and is below its request limit. */
   #offer (participant: Participant): void {
     const { markers, pause, failures, requestCount } = participant
     if (markers.size === 0 || pause.dueMs !== Infinity) return
@@ -205,7 +209,7 @@ export class Endings {
   }
 }
 
-/** A partition that is no more has nothing to end. */
+/** Returns whether the participant accepted a marker. A deleted partition needs none, and counts as accepting. */
 function isTaken (reply: Reply, index: number): boolean {
   return reply.kind === 'topic-unknown' ||
     (reply.kind === 'markers-written' && (reply as MarkersWritten).errorCodes[index] === ErrorCode.NONE)

@@ -1,45 +1,52 @@
 /**
- * Who may write under a transactional id, and who after that. All that is known of epochs is here.
+ * Decides which identity (producer id and epoch) owns a transactional id, and which one follows. All epoch rules are in
+ * this file.
  *
- * | step | markers | next identity | previous one |
+ * | step | markers | next identity | previous identity |
  * |---|---|---|---|
- * | a new instance asks for an identity | | epoch + 1 | none: all earlier ones are fenced |
- * | who has the present one asks | | epoch + 1 | the present one |
- * | who has the previous one asks: it has not heard of the present one | | unchanged | unchanged |
+ * | a new instance initializes | | epoch + 1 | none: all earlier ones are fenced |
+ * | the present identity initializes | | epoch + 1 | the present one |
+ * | the previous identity initializes, unaware of the present one | | unchanged | unchanged |
  * | a transaction ends, and its producer keeps its epoch | epoch | unchanged | unchanged |
- * | … and its producer goes on with a new one; it was open for too long; its producer asks for an identity | epoch + 1 | epoch + 1 | the present one |
- * | … as a new instance asks for an identity | epoch + 1 | epoch + 1, which nobody gets | none |
+ * | … with an epoch bump, by timeout, or as its producer initializes | epoch + 1 | epoch + 1 | the present one |
+ * | … as a new instance initializes | epoch + 1 | epoch + 1, given to no client | none |
  *
- * The markers of a transaction may need one epoch more than clients get. Where there is none left for clients, a new producer id is needed.
+ * Markers may need one epoch more than clients get. When the epochs for clients are exhausted, a new producer id is
+ * needed.
  */
 import type { EndCause, Identity } from './transaction-entry.ts'
 
-/** The highest one that a client gets. */
+/** The highest epoch that a client gets. */
 export const epochMax = 2 ** 15 - 2
 
-/** What made it the previous one: an end of a transaction, or a request for an identity. */
+/**
+ * The previous identity, and what superseded it: the end of a transaction, or the producer's request for an identity.
+ */
 export interface Previous extends Identity {
   readonly by: EndCause | 'producer'
-  /** The transaction that ended with it was committed. */
+  /** Whether the transaction that ended with this identity was committed. */
   readonly isCommit: boolean
 }
 
-/** Whom a transactional id belongs to. */
+/** The present and previous owner of a transactional id. */
 export interface Owners {
-  /** Null: it needs a new producer id, which the next who asks gets. */
+  /** Null if a new producer id is needed, which the next requester gets. */
   readonly identity: Identity | null
   readonly previous: Previous | null
 }
 
-/** Who may ask for an identity. `nobody`: a new instance, which has none. */
+/** The producers that may request an identity. `new` is a new instance, which has no identity yet. */
 export type Requester = 'new' | 'present' | 'previous'
-/** `older`: another one took over. `unknown`: the transactional id never belonged to it, or that is long ago. */
+/**
+ * `older` means that another producer has taken over. `unknown` means that the identity never owned the transactional
+ * id, or did so too long ago.
+ */
 export type Ownership = Requester | 'older' | 'unknown'
 
 export const isSame = (one: Identity | null, other: Identity | null): boolean =>
   one !== null && other !== null && one.producerId === other.producerId && one.epoch === other.epoch
 
-/** Without what else is known of it: as entries have it. */
+/** Strips an identity down to its producer id and epoch, as log entries store it. */
 const bare = (identity: Identity | null): Identity | null =>
   identity === null ? null : { producerId: identity.producerId, epoch: identity.epoch }
 
@@ -53,9 +60,9 @@ export function ownershipOf (requested: Identity, { identity, previous }: Owners
     : 'unknown'
 }
 
-/** What counts from some step on. */
+/** The identities that apply after a step. */
 export interface Succession {
-  /** Null: a new producer id is needed. */
+  /** Null if a new producer id is needed. */
   readonly next: Identity | null
   readonly previous: Identity | null
 }
@@ -64,7 +71,7 @@ function after ({ producerId, epoch }: Identity, epochMax: number): Identity | n
   return epoch < epochMax ? { producerId, epoch: epoch + 1 } : null
 }
 
-/** Somebody gets an identity. */
+/** Returns the identities after a producer has initialized. */
 export function initialize (requester: Requester, { identity, previous }: Owners, epochMax: number): Succession {
   if (requester === 'previous') return { next: identity, previous: bare(previous) }
   return {
@@ -74,10 +81,11 @@ export function initialize (requester: Requester, { identity, previous }: Owners
 }
 
 /**
- * A transaction ends.
+ * Returns the identities, and the epoch of the markers, after a transaction has ended.
  *
- * @param identity  which the transaction belongs to
- * @param goesOn    its producer: `same`: with the same epoch; `raised`: with the next one; `never`: another one has come
+ * @param identity  the owner of the transaction
+ * @param goesOn    how the producer continues: with the `same` epoch, with a `raised` one, or `never`, as another
+ *   instance has replaced it
  */
 export function end (
   goesOn: 'same' | 'raised' | 'never',

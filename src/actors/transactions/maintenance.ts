@@ -1,4 +1,7 @@
-/** Keeps the table short: says which transactions have ended everywhere, and lets go of ids that nobody uses. */
+/**
+ * Keeps the transaction table small: records which transactions have ended in all participants, and removes unused
+ * transactional ids.
+ */
 import type { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -7,12 +10,18 @@ import type { TransactionConfig } from './transaction-config.ts'
 import type { ProducerGone, TransactionEnded, TransactionEntry } from './transaction-entry.ts'
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
 
-/** The next transaction of an id says that the last one has ended: an entry for that is made only when none begins for so long. */
+/**
+ * An id's next transaction implies that the last one has ended, so an `ended` entry is written only if none begins
+ * within this time.
+ */
 const endedAfterMs = 1000
 const expiryCheckMs = 60_000
-/** Of the table's bytes: the rest is for participants, so that ids which nobody uses any more keep no transaction from beginning. */
+/**
+ * The share of the table's byte limit up to which new ids are accepted. The rest is reserved for participants, so that
+ * unused ids cannot keep transactions from beginning.
+ */
 const idsShare = 0.75
-/** Entries of one turn; the next ones follow a second later. */
+/** The maximum number of entries written in one turn. The rest follow within a second. */
 const entriesMax = 1000
 
 export interface MaintenanceOptions {
@@ -21,47 +30,49 @@ export interface MaintenanceOptions {
   readonly busy: BusyKeys<TransactionEntry, unknown>
   readonly deadlines: Deadlines<Outbox>
   readonly config: TransactionConfig
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
 }
 
 export class Maintenance {
   readonly #options: MaintenanceOptions
-  /** By transactional id, in the order in which they ended everywhere; the table does not know it yet. */
+  /** The transactions that have ended in all participants but have no `ended` entry yet, by id and oldest first. */
   readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
   readonly #endedDeadline = new Deadline<Outbox>('', (out, now) => this.#recordEnded(out, now))
   readonly #expiry = new Deadline<Outbox>('', (out, now) => {
     this.expire(out, now)
   })
-  /** New ids that are decided and not in the table yet. */
+  /** The number of new ids whose entry is proposed but not yet applied to the table. */
   idsComing = 0
-  /** Ids that are to go and still in the table. */
+  /** The number of ids whose removal is proposed but not yet applied to the table. */
   #leaving = 0
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
   }
 
-  /** Ids are on their way out. */
+  /** Whether removals of ids are in flight. */
   get isRemoving (): boolean {
     return this.#leaving > 0
   }
 
-  /** Call it after any change. */
+  /** Schedules or cancels the expiry check. Call it after any change. */
   settle (now: number): void {
     const { deadlines, table } = this.#options
     if (table.rows.size === 0) deadlines.clear(this.#expiry)
     else if (this.#expiry.dueMs === Infinity) deadlines.set(this.#expiry, now + expiryCheckMs)
   }
 
-  /** All participants of this transaction have their marker. */
+  /** Notes that all participants of this transaction have their marker. */
   ended (id: string, number: number, now: number): void {
     this.#ended.delete(id)
     this.#ended.set(id, { number, dueMs: now + endedAfterMs })
     if (this.#endedDeadline.dueMs === Infinity) this.#options.deadlines.set(this.#endedDeadline, now + endedAfterMs)
   }
 
-  /** For a new id. @returns false: there is none */
+  /**
+   * Ensures capacity for a new id, by evicting the oldest idle one if necessary. Returns false if none can be evicted.
+   */
   ensureCapacity (out: Outbox, now: number): boolean {
     const { config: { bytesMax, idsMax, timeoutMsMax }, table } = this.#options
     if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
@@ -69,13 +80,13 @@ export class Maintenance {
       (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
       undefined
     )
-    // Whoever was here a moment ago will come again: to lose its id ends it for good.
+    // A recently active producer will return, and losing its id would be fatal for it.
     if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= timeoutMsMax) return false
     this.#remove(oldest, out, now)
     return true
   }
 
-  /** @returns whether that was all */
+  /** Removes expired ids. Returns false if more may be left for the next call. */
   expire (out: Outbox, now: number): boolean {
     const { config: { expirationMs }, deadlines, wallMs } = this.#options
     const unused = [...this.#idle().filter(({ at }) => wallMs(now) - at >= expirationMs).take(entriesMax)]
@@ -85,13 +96,13 @@ export class Maintenance {
     return isAll
   }
 
-  /** Ids without a transaction that anybody waits for. */
+  /** Returns the ids that have neither an unfinished transaction nor a step in flight. */
   #idle (): IteratorObject<TransactionRow> {
     const { busy, table } = this.#options
     return table.rows.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))
   }
 
-  /** Requests wait until it is gone, and find that. */
+  /** Removes an id. Requests for it wait until the removal is committed, and then find no such id. */
   #remove ({ id, at }: TransactionRow, out: Outbox, now: number): void {
     const entry: ProducerGone = { kind: 'gone', id, at }
     this.#leaving++

@@ -1,9 +1,9 @@
 /**
- * What the coordinator of a transaction is asked, what it asks the transaction's participants, and the timers it sets for itself. Only plain
- * data, as it also goes to other threads and brokers.
+ * The messages of a transaction coordinator: its requests and replies, its requests to participants, and its timer.
+ * They are plain data, because they also travel to other threads and brokers.
  *
- * `errorCode` is a number of `ErrorCode`, 0 for none. The coordinator answers with the newest error that fits; who speaks with the client
- * turns it into one that the client's version knows.
+ * `errorCode` is a value of `ErrorCode`, or 0 for none. The coordinator replies with the newest error code that fits,
+ * and the protocol layer translates it into one that the client's version knows.
  */
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { Identity, Participants } from './transaction-entry.ts'
@@ -18,20 +18,25 @@ export type TransactionState =
   'CompleteCommit' |
   'CompleteAbort'
 
-/** What every request of a producer says. */
+/** The fields common to all requests of a producer. */
 interface FromProducer extends Request, Identity {
   readonly transactionalId: string
   /**
-   * When the client's connection was opened, in monotonic milliseconds. What comes over an older one than the id's newest is late, and must not
-   * touch the transaction that is open by now. 0: a partition asks for a batch, and has its own ways to tell.
+   * The monotonic time in milliseconds at which the client's connection was opened. A request from a connection older
+   * than the id's newest is late, and must not affect the transaction that is open now. It is 0 in a partition's
+   * request on behalf of a batch, because the partition detects late batches itself.
    */
   readonly connection: number
 }
 
-/** Asks for an identity; an open transaction is aborted first. Answered with {@link ProducerReady}. */
+/**
+ * Requests an identity, which first aborts any open transaction. The reply is {@link ProducerReady}.
+ *
+ * A `producerId` of -1 means a new instance, which fences all others. Otherwise the requester holds that identity.
+ */
 export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
-  /** With `producerId` -1 a new instance asks, which fences the others; else one that has this identity. */
+  /** How long the producer's transactions may stay open. */
   readonly timeoutMs: number
 }
 export interface ProducerReady extends Reply, Identity {
@@ -39,29 +44,35 @@ export interface ProducerReady extends Reply, Identity {
   readonly errorCode: number
 }
 
-/** Answered with {@link TransactionJoined} when all these partitions are participants, or when it is known which are not. */
+/**
+ * Adds partitions to the transaction, or verifies them. The reply, {@link TransactionJoined}, is sent when all of them
+ * are participants, or when it is known which are not.
+ */
 export interface JoinTransaction extends FromProducer {
   readonly kind: 'join-transaction'
   readonly topics: Participants
-  /** False: they must be participants already. */
+  /** Whether to add the partitions. If false, the request only verifies that they are participants. */
   readonly adds: boolean
-  /** How long it may wait for the end of the last transaction, and for other requests of the same id. */
+  /** How long the request may wait for the end of the last transaction, and for other requests of the same id. */
   readonly waitMs: number
 }
 export interface TransactionJoined extends Reply {
   readonly kind: 'transaction-joined'
   readonly errorCode: number
-  /** Of the transaction. */
+  /** The transaction's number. */
   readonly number: number
-  /** These are no participants, and were not made any: that is no error. */
+  /** The partitions that are not participants and were not added. This is not an error. */
   readonly missing: Participants
 }
 
-/** Commits or aborts. Answered with {@link TransactionDecided} when that is certain; the participants get their markers after that. */
+/**
+ * Commits or aborts a transaction. The reply, {@link TransactionDecided}, is sent once the decision is committed. The
+ * participants get their markers afterwards.
+ */
 export interface EndTransaction extends FromProducer {
   readonly kind: 'end-transaction'
   readonly isCommit: boolean
-  /** Its producer goes on with a new epoch, which the answer names. */
+  /** Whether the producer continues with a new epoch, which the reply carries. */
   readonly raisesEpoch: boolean
 }
 export interface TransactionDecided extends Reply, Identity {
@@ -70,8 +81,8 @@ export interface TransactionDecided extends Reply, Identity {
 }
 
 /**
- * From the leader of a partition that has an open transaction, of which it cannot tell whether it has ended: asked of all coordinators.
- * Answered with {@link OutcomeKnown} once others have confirmed that the coordinator leads.
+ * Sent to all coordinators by a partition leader that cannot tell whether one of its open transactions has ended. The
+ * reply, {@link OutcomeKnown}, is sent once a majority has confirmed the coordinator's leadership.
  */
 export interface FindOutcome extends Request, Identity {
   readonly kind: 'find-outcome'
@@ -79,11 +90,11 @@ export interface FindOutcome extends Request, Identity {
 export interface OutcomeKnown extends Reply {
   readonly kind: 'outcome-known'
   readonly errorCode: number
-  /** `unknown`: this coordinator has no such producer. */
+  /** `unknown` means that this coordinator has no such producer. */
   readonly outcome: 'unknown' | 'open' | 'committed' | 'aborted'
-  /** Of the transaction; 0 where it is unknown. */
+  /** The transaction's number, or 0 if it is unknown. */
   readonly number: number
-  /** Of its markers, if it has ended. */
+  /** The epoch of the transaction's markers, if it has ended. */
   readonly markerEpoch: number
 }
 
@@ -100,17 +111,17 @@ export interface DescribedTransaction extends Identity {
   readonly errorCode: number
   readonly state: TransactionState
   readonly timeoutMs: number
-  /** -1: none is open. */
+  /** -1 if no transaction is open. */
   readonly startedAt: number
   readonly topics: Participants
 }
 
-/** An empty filter lets everything pass. */
+/** Lists the transactions that match the filters. An empty filter matches all. */
 export interface ListTransactions extends Request {
   readonly kind: 'list-transactions'
   readonly states: readonly string[]
   readonly producerIds: readonly number[]
-  /** Only those that have been open for longer; -1: all. */
+  /** Matches only transactions that have been open for longer than this; -1 matches all. */
   readonly openForMs: number
 }
 export interface TransactionsListed extends Reply {
@@ -121,19 +132,25 @@ export interface TransactionsListed extends Reply {
   >
 }
 
-/** To the leader of a participant. Answered with {@link MarkersWritten}. Doubled and late ones do no harm: a marker counts once for its number. */
+/**
+ * Sent to the leader of a participant. The reply is {@link MarkersWritten}. Duplicate and late requests are harmless,
+ * because a marker is written only once per transaction number.
+ */
 export interface WriteMarkers extends Request {
   readonly kind: 'write-markers'
   readonly markers: readonly TransactionMarker[]
 }
 export interface TransactionMarker extends Identity {
-  /** Counts the transactions of an id. */
+  /** The transaction's sequence number within its transactional id. */
   readonly number: number
   readonly isCommit: boolean
   /** The term in which the coordinator leads. */
   readonly coordinatorTerm: number
 }
-/** Of each marker in the order of the question: 0 when it, or one with a higher number, is committed. */
+/**
+ * Has one error code per marker, in request order. The code is 0 when that marker, or one with a higher number, is
+ * committed.
+ */
 export interface MarkersWritten extends Reply {
   readonly kind: 'markers-written'
   readonly errorCodes: readonly number[]

@@ -1,4 +1,7 @@
-/** Producer ids that nobody had before, from the controller. One is at hand whenever that can be reached: a transaction that ends may need it at once. */
+/**
+ * Obtains unused producer ids from the controller. One spare id is kept while the controller is reachable, because the
+ * end of a transaction may need it immediately.
+ */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
@@ -9,16 +12,16 @@ const replyTimeoutMs = 5000
 export class NewProducerIds {
   readonly #controller: ActorId
   readonly #ids: number[] = []
-  /** Questions under way. */
+  /** The correlations of the requests in flight. */
   readonly #inFlight = new Set<number>()
-  /** Transactional ids that wait for one, in order. */
+  /** The transactional ids that wait for a producer id, oldest first. */
   readonly #waiting = new Set<string>()
 
   constructor (controller: ActorId) {
     this.#controller = controller
   }
 
-  /** @returns undefined: there is none yet, and {@link onReply} will name this transactional id */
+  /** @returns undefined if no producer id is available yet; {@link onReply} then names this transactional id later */
   take (transactionalId: string, out: Outbox): number | undefined {
     const producerId = this.#ids.pop()
     if (producerId === undefined) this.#waiting.add(transactionalId)
@@ -26,7 +29,7 @@ export class NewProducerIds {
     return producerId
   }
 
-  /** Asks for those that are wanted, and for one more. */
+  /** Requests a producer id for each waiting transactional id, and one spare. */
   fill (out: Outbox): void {
     while (this.#ids.length + this.#inFlight.size <= this.#waiting.size) {
       this.#inFlight.add(
@@ -35,14 +38,17 @@ export class NewProducerIds {
     }
   }
 
-  /** @returns who goes on now, with an id or without; undefined: it was no answer to one of its questions */
+  /**
+   * @returns the transactional ids that stop waiting, and whether the allocation succeeded; undefined if the reply
+   *   belongs to another request
+   */
   onReply (reply: Reply, out: Outbox): { readonly isThere: boolean, readonly waited: readonly string[] } | undefined {
     if (!this.#inFlight.delete(reply.correlation)) return undefined
     const { errorCode, producerId } = reply.kind === 'producer-id-allocated'
       ? reply as ProducerIdAllocated
       : { errorCode: -1, producerId: -1 }
     const isThere = errorCode === ErrorCode.NONE
-    // Some clients take 0 for none.
+    // Some clients treat producer id 0 as none.
     if (isThere && producerId > 0) this.#ids.push(producerId)
     const waited = [...this.#waiting.values().take(isThere ? this.#ids.length : Infinity)]
     for (const id of waited) this.#waiting.delete(id)

@@ -10,7 +10,7 @@ export class ParticipantSet {
     this.add(topics)
   }
 
-  /** Partitions. */
+  /** The number of partitions. */
   get count (): number {
     return this.#count
   }
@@ -25,7 +25,7 @@ export class ParticipantSet {
     }
   }
 
-  /** @returns those that are not among them */
+  /** Returns the partitions in `topics` that are not in this set. */
   without (topics: Participants): Participants {
     return topics
       .map(([topic, partitions]) =>

@@ -1,4 +1,7 @@
-/** What participants and coordinators of transactions on different brokers may ask each other, field by field: none of it is believed before it was looked at. */
+/**
+ * The schemas of the messages between transaction participants and coordinators on different brokers. Every field is
+ * validated before it is trusted.
+ */
 import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/encoding/guards.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import { remoteKind } from '../../replica/remote-kind.ts'
@@ -14,7 +17,7 @@ import type {
 } from './messages.ts'
 import type { Participants } from './transaction-entry.ts'
 
-/** More than anybody sends at once: what is longer is garbage. */
+/** The maximum length of a list. No broker sends this many entries, so a longer list is invalid. */
 const listMax = 100_000
 const isCount = integerOf(0)
 const isEpoch = integerOf(0, 2 ** 15 - 1)

@@ -1,18 +1,18 @@
-/** How long transactions and their ids may last, and how much of both a coordinator takes. */
+/** A coordinator's limits on the duration, number and size of transactions and transactional ids. */
 import { epochMax } from './identities.ts'
 
 export interface TransactionConfig {
-  /** What a producer may ask for. */
+  /** The maximum transaction timeout that a producer may request. */
   readonly timeoutMsMax: number
-  /** An id that nobody has used for so long goes. */
+  /** A transactional id that is unused for this long is removed. */
   readonly expirationMs: number
   readonly idsMax: number
   readonly idLengthMax: number
-  /** Of one transaction. */
+  /** The maximum number of participants in one transaction. */
   readonly participantsMax: number
-  /** Of all ids with their participants, see `TransactionTable.bytes`. */
+  /** The maximum size of all ids and their participants; see `TransactionTable.bytes`. */
   readonly bytesMax: number
-  /** Requests that wait for others of their id, or for the end of the last transaction. */
+  /** The maximum number of requests that wait for others of their id, or for the end of the last transaction. */
   readonly waitingMax: number
   /** The highest epoch that a client gets. */
   readonly epochMax: number

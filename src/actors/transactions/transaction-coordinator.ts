@@ -1,15 +1,16 @@
 /**
- * Coordinates the transactions of one {@link TransactionTable}, as long as it may decide there.
+ * Coordinates the transactions of one {@link TransactionTable} while its replica leads.
  *
  * ```
- *   request ──▶ judged by what is committed ──▶ entry ── committed ──▶ answer
- *      │                                                     └──▶ Endings: markers to all participants
- *      └── waits, while another step of its id is under way, or the last transaction lacks markers that the next one needs
+ *   request ──▶ checked against committed state ──▶ entry ── committed ──▶ reply
+ *      │                                                          └──▶ Endings: markers to all participants
+ *      └── waits while another step of its id is in flight, or while the last transaction still lacks markers
  * ```
- * What is told without a decision waits until others have confirmed that this coordinator leads: a producer ends for good when it is told no. A
- * yes to a participant does not, as that finds out by the number of the transaction.
+ * A reply that needs no log entry waits until a majority has confirmed the leadership, because a stale rejection would
+ * be fatal for the producer. A positive reply to a participant does not wait, as the participant detects a stale one by
+ * the transaction's number.
  *
- * A new one is made for each time that its replica leads: nothing that an earlier one took for true gets into it.
+ * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
 import { unreachable } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -40,27 +41,33 @@ import type { EndCause, Identity, TransactionEntry } from './transaction-entry.t
 import { participantBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
 import { Maintenance } from './maintenance.ts'
 
-/** Requests wait so long for others of their id. Many clients end a transaction at an error that others repeat. */
+/**
+ * How long a request waits for others of its id. Waiting is better than a retriable error, on which many clients
+ * abandon the transaction.
+ */
 const waitMs = 2000
-/** A partition's question, which holds up a batch, may wait longer. */
+/** A partition's request on behalf of a held batch may wait longer. */
 const joinWaitMsMax = 4000
-/** When a transaction whose time is up is looked at again, if a step of its id is under way. */
+/** The delay before a timed-out transaction is checked again, if a step of its id is in flight. */
 const busyMs = 100
-/** A timer that comes this late says that the process stood still. What producers sent meanwhile is read after it, so they get this time besides. */
+/**
+ * A timer that fires this late means that the process was stalled. Requests sent meanwhile are read only after the
+ * timer, so transaction timeouts are extended by the stall plus this time.
+ */
 const stallMs = 1000
 const timer: TransactionTimer = { kind: 'transaction-timer' }
 
 export interface TransactionCoordinatorOptions {
   readonly table: TransactionTable
   readonly decisions: Decisions<TransactionEntry>
-  /** In which its replica leads. */
+  /** The term in which the coordinator's replica leads. */
   readonly term: number
   readonly controller: ActorId
   /** The network actor of this thread. */
   readonly network: ActorId
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** A request on a connection from before this monotonic moment may have been retried at an earlier coordinator. */
+  /** A request on a connection opened before this monotonic time may have been retried at an earlier coordinator. */
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
   readonly limits?: Partial<EndingLimits>
@@ -68,7 +75,7 @@ export interface TransactionCoordinatorOptions {
 
 export interface TransactionCounts {
   readonly open: number
-  /** When the oldest of these began; Infinity: none is open. */
+  /** The start time of the oldest open transaction, or Infinity if none is open. */
   readonly oldestAt: number
   readonly committed: number
   readonly aborted: number
@@ -78,13 +85,13 @@ type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
 
 interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   readonly request: Request
-  /** Until when it may wait. */
+  /** The time until which the request may wait. */
   readonly dueMs: number
-  /** Set while it waits. */
+  /** Set while the request waits. */
   deadline?: Deadline<Outbox>
 }
 
-/** Partitions that are joining the transaction of an id. */
+/** The joins in flight for the transaction of one id. */
 interface Joining {
   readonly number: number
   steps: number
@@ -103,17 +110,20 @@ export class TransactionCoordinator {
   readonly #endings: Endings
   readonly #producerIds: NewProducerIds
   readonly #maintenance: Maintenance
-  /** By transactional id, as all that follow: the first request that waits, if that is for something else than another step. */
+  /**
+   * The first waiting request of an id, if it waits for markers or a producer id and not for another step. This and the
+   * following maps are keyed by transactional id.
+   */
   readonly #held = new Map<string, HeldRequest>()
   readonly #joining = new Map<string, Joining>()
-  /** When open transactions have lasted too long. */
+  /** The timeouts of the open transactions. */
   readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
-  /** The newest connection over which a producer was heard. */
+  /** The newest connection on which each producer has sent a request. */
   readonly #connections = new Map<string, number>()
   #endedCounts = { committed: 0, aborted: 0 }
-  /** Of all ids, partitions that are decided and not in the table yet. */
+  /** The number of joining partitions, across all ids, whose entries are not yet applied to the table. */
   #joiningCount = 0
-  /** The moved date as of which all unused ids were removed. */
+  /** The time of the manual clock as of which all expired ids were removed. */
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
@@ -140,7 +150,7 @@ export class TransactionCoordinator {
     })
   }
 
-  /** Its replica leads, and the table is up to date. Call it once. */
+  /** Starts coordinating. Call it once, when the replica leads and the table is up to date. */
   led (out: Outbox, now: number): void {
     for (const row of this.#table.rows.values()) {
       if (row.phase === 'ending') this.#endings.begin(row, out)
@@ -150,7 +160,10 @@ export class TransactionCoordinator {
     this.settle(out, now)
   }
 
-  /** It coordinates no more; who waited for a decision has been told. Nothing may be asked of it after this. */
+  /**
+   * Stops coordinating, and makes the waiting requests retry elsewhere. Requests that waited for a commit already have
+   * their reply. The coordinator must not be used afterwards.
+   */
   deposed (out: Outbox): void {
     for (const { request } of this.#busy.waiting()) sendOn(request, out)
     this.#deadlines.disarm(out)
@@ -197,7 +210,7 @@ export class TransactionCoordinator {
     this.settle(out, now)
   }
 
-  /** @returns whether it was the answer to one of its own questions */
+  /** @returns whether the reply belongs to one of the coordinator's own requests */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     const producerIds = this.#producerIds.onReply(reply, out)
     if (producerIds === undefined && !this.#endings.onReply(reply, out, now)) return false
@@ -210,7 +223,7 @@ export class TransactionCoordinator {
     return true
   }
 
-  /** Transactions that are open now, and those that have ended since the last call. */
+  /** Returns the number of open transactions, and of those that have ended since the last call. */
   takeCounts (): TransactionCounts {
     const oldestAt = this.#timeouts.keys().reduce(
       (oldest, id) => Math.min(oldest, this.#table.rows.get(id)!.startedAt),
@@ -221,7 +234,7 @@ export class TransactionCoordinator {
     return counts
   }
 
-  /** All that this turn brought is handled. */
+  /** Sends the markers that were queued during this turn. */
   turnEnd (out: Outbox): void {
     this.#endings.send(out)
   }
@@ -235,14 +248,14 @@ export class TransactionCoordinator {
     return true
   }
 
-  /** Goes on with what was decided since. Call it after anything that may have committed entries. */
+  /** Resumes the ids whose steps have completed. Call it after anything that may have committed entries. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
     this.#maintenance.settle(now)
     this.#deadlines.arm(out, now)
   }
 
-  // --- one step of an id at a time
+  // ---- One step per id at a time
 
   #arrive (request: ProducerRequest, out: Outbox, now: number): void {
     const problem = this.#problemOf(request)
@@ -266,7 +279,10 @@ export class TransactionCoordinator {
     return isTimeoutWrong ? ErrorCode.INVALID_TRANSACTION_TIMEOUT : ErrorCode.NONE
   }
 
-  /** A partition asks whether it is in the open transaction, and it is: that can be said while others join or end it. */
+  /**
+   * Returns whether the request only verifies partitions that are already in the open transaction. It need not wait for
+   * joins or an end in flight.
+   */
   #isMember (request: ProducerRequest): boolean {
     if (request.kind !== 'join-transaction' || request.adds) return false
     const row = this.#table.rows.get(request.transactionalId)
@@ -274,7 +290,10 @@ export class TransactionCoordinator {
       row.participants.without(request.topics).length === 0
   }
 
-  /** Partitions that join one transaction do not wait for one another. */
+  /**
+   * Returns whether the request may run alongside the joins in flight. Joins of one transaction do not wait for each
+   * other.
+   */
   #goesAlong ({ request }: HeldRequest): boolean {
     return request.kind === 'join-transaction' && request.adds && this.#joining.has(request.transactionalId)
   }
@@ -288,7 +307,7 @@ export class TransactionCoordinator {
     }
   }
 
-  /** @param errorCode  what it is told if it has waited too long */
+  /** @param errorCode  the error with which the request is rejected if it waits too long */
   #wait (held: HeldRequest, errorCode: number, out: Outbox, isFirst = false): void {
     const { request, dueMs } = held
     if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
@@ -297,7 +316,7 @@ export class TransactionCoordinator {
     this.#busy.wait(request.transactionalId, held, isFirst)
   }
 
-  /** The request is the next one of its id, as soon as it is told to {@link #release}. */
+  /** Puts the request first in its id's queue, and pauses the queue until {@link #release} is called. */
   #hold (held: HeldRequest, errorCode: number, out: Outbox, now: number): void {
     const { transactionalId: id } = held.request
     if (this.#busy.isFull) return reject(held.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
@@ -318,12 +337,12 @@ export class TransactionCoordinator {
     if (this.#held.get(id) === held) this.#release(id)
   }
 
-  // --- requests of producers
+  // ---- Requests of producers
 
   #handle (held: HeldRequest, out: Outbox, now: number): void {
     const { request } = held
     const row = this.#table.rows.get(request.transactionalId)
-    // An id that was forgotten is given anew to whoever asks for it.
+    // An unknown or expired id is assigned afresh to any producer that initializes it.
     const ownership = row === undefined && request.kind === 'init-producer'
       ? 'new'
       : ownershipOf(request, row ?? noOwners)
@@ -349,8 +368,9 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Only its connection tells a delayed request from a new one, unless the epoch changes with each transaction. Until
-   * this coordinator has heard the producer, it cannot know which connections the producer has given up.
+   * Returns whether the request may be a delayed one from an abandoned connection. Only the connection distinguishes it
+   * from a new request, unless the epoch changes with each transaction. Until this coordinator has heard from the
+   * producer, it cannot know which connections the producer has abandoned.
    */
   #mayBeLate (request: ProducerRequest, row: TransactionRow | undefined): boolean {
     const isFencedByEpoch = row === undefined || (request.kind === 'end-transaction' && request.raisesEpoch)
@@ -362,7 +382,9 @@ export class TransactionCoordinator {
     if (connection !== 0) this.#connections.set(transactionalId, connection)
   }
 
-  /** Gives an identity: an open transaction is aborted first, and the last one has to be over everywhere. */
+  /**
+   * Assigns an identity. An open transaction is aborted first, and the last one must have ended in all participants.
+   */
   #initialize (
     held: HeldRequest,
     requester: Requester,
@@ -373,7 +395,7 @@ export class TransactionCoordinator {
     const { request } = held
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
-    // Whoever has the previous one has not heard of the present one.
+    // A requester with the previous identity has not learned the present one yet.
     if (requester === 'previous' && row!.identity !== null) {
       return this.#tellConfirmed(request, identified(request, row!.identity!), out)
     }
@@ -409,7 +431,7 @@ export class TransactionCoordinator {
     )
   }
 
-  /** @returns undefined: the id is told when there is one */
+  /** @returns undefined if no producer id is available; the id's held request is released once there is one */
   #newIdentity (id: string, out: Outbox): Identity | undefined {
     const producerId = this.#producerIds.take(id, out)
     return producerId === undefined ? undefined : { producerId, epoch: 0 }
@@ -436,7 +458,8 @@ export class TransactionCoordinator {
     const missing = participants.without(topics)
     if (missing.length === 0) {
       const reply = joined(request, { number: row.number })
-      // A partition finds out by the number if this coordinator is deposed and does not know it. A client would write into the last transaction.
+      // If this coordinator is deposed without knowing it, a partition detects the stale reply by its number. A client
+      // cannot, and would write into the last transaction.
       return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
     }
     if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
@@ -481,7 +504,7 @@ export class TransactionCoordinator {
         : !isCommit
       if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
       if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
-      // Nothing has joined: only its epoch is raised.
+      // No partition has joined, so the abort only bumps the epoch.
       if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
@@ -496,7 +519,7 @@ export class TransactionCoordinator {
     )
   }
 
-  /** From whoever has not heard that the transaction has ended. */
+  /** Handles an end request from a producer that has not learned that its transaction has already ended. */
   #endAgain (held: HeldRequest<EndTransaction>, row: TransactionRow, out: Outbox, now: number): void {
     const { request } = held
     const { by, isCommit } = row.previous!
@@ -512,7 +535,7 @@ export class TransactionCoordinator {
     this.#tellConfirmed(request, identified(request, row.identity!), out)
   }
 
-  // --- the end of transactions
+  // ---- Ending transactions
 
   #decideEnd (
     row: TransactionRow,
@@ -537,13 +560,16 @@ export class TransactionCoordinator {
     )
   }
 
-  /** All participants have their marker. */
+  /** Called when all participants have their marker. */
   #ended (id: string, now: number): void {
     this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
     this.#release(id)
   }
 
-  /** Times a transaction that has begun. @param usedMs  how long it was open under earlier coordinators, by the date */
+  /**
+   * Sets or clears the timeout of an id's transaction to match the table.
+   * @param usedMs  how long the transaction was open under earlier coordinators, by the wall clock
+   */
   #followTransaction (id: string, now: number, usedMs = 0): void {
     const row = this.#table.rows.get(id)
     const known = this.#timeouts.get(id)
@@ -575,7 +601,7 @@ export class TransactionCoordinator {
         this.#deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
       }
     }
-    // Those that are set meanwhile have their turn next time.
+    // Deadlines that are set during this loop wait for the next timer.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
       if (deadline === undefined) return
@@ -583,9 +609,9 @@ export class TransactionCoordinator {
     }
   }
 
-  // --- answers that nothing was decided for
+  // ---- Replies that need no log entry
 
-  /** Tells what is committed now, once others have confirmed that this coordinator leads. */
+  /** Sends a reply based on the committed state, once a majority has confirmed this coordinator's leadership. */
   #tellConfirmed (request: TransactionRequest, reply: TransactionReply, out: Outbox): void {
     this.#options.decisions.read((current, out) => tellDecided(request, reply, current, out), out)
   }
@@ -600,7 +626,7 @@ function tellDecided (request: TransactionRequest, reply: TransactionReply, isCe
   else sendOn(request, out)
 }
 
-/** Another coordinator answers this, if the caller asks again. */
+/** Replies `undeliverable`, so that the requester retries with the next coordinator. */
 function sendOn ({ replyTo, correlation }: TransactionRequest, out: Outbox): void {
   out.tell(replyTo, undeliverable(correlation, 'restarting'))
 }

@@ -1,7 +1,9 @@
 /**
- * What the log of a partition of `__transactions` holds: who may write under a transactional id, and how far its newest transaction is.
- * Plain data, stored as MessagePack; the format is for ever. Every entry says what holds from then on, so that replaying one twice changes
- * nothing. Topics are named by id, moments are milliseconds since 1970.
+ * The log entries of a partition of `__transactions`. They record the owner of each transactional id and the progress
+ * of its newest transaction.
+ *
+ * Entries are plain data stored as MessagePack, and the format must stay readable forever. Each entry states absolute
+ * values, so replaying it twice changes nothing. Topics are named by id, and times are milliseconds since 1970.
  *
  * ```
  *   producer ──▶ joined ──▶ joined ──▶ ending ──▶ (markers in all participants) ──▶ ended, or the next joined
@@ -9,27 +11,33 @@
  */
 import type { TopicId } from '../../base/domain/ids.ts'
 
-/** Who writes: the epoch tells a producer from those that had its id before. */
+/** Identifies a producer. The epoch distinguishes it from earlier holders of the same producer id. */
 export interface Identity {
   readonly producerId: number
   readonly epoch: number
 }
 
-/** Partitions that a transaction writes to, of topics and of `__consumer_offsets`. */
+/** The partitions that a transaction writes to, in user topics and in `__consumer_offsets`. */
 export type Participants = ReadonlyArray<readonly [topic: TopicId, partitions: readonly number[]]>
 
-/** This identity counts from now on. There is no transaction. */
+/** Makes this identity the owner of the id, with no transaction. */
 export interface ProducerInitialized extends Identity {
   readonly kind: 'producer'
   readonly id: string
-  /** Whoever asks with this one gets the present one again: it may not have heard of it. Null: all earlier ones are fenced. */
+  /**
+   * A requester with this identity gets the present one again, because it may have missed the response. Null if all
+   * earlier identities are fenced.
+   */
   readonly previous: Identity | null
   /** How long a transaction may stay open. */
   readonly timeoutMs: number
   readonly at: number
 }
 
-/** With a number above the last one a new transaction begins, and the last one has ended everywhere; with the same one, the transaction gets more participants. */
+/**
+ * Adds participants. A number above the last one begins a new transaction, and implies that the last one has ended in
+ * all participants. The same number extends the open transaction.
+ */
 export interface PartitionsJoined {
   readonly kind: 'joined'
   readonly id: string
@@ -40,30 +48,33 @@ export interface PartitionsJoined {
 
 /** Why a transaction ends. */
 export type EndCause =
-  /** Its producer said so. */
+  /** The producer requested it. */
   'asked' |
-  /** It was open for too long. */
+  /** The transaction timed out. */
   'timeout' |
-  /** Somebody asked for an identity. */
+  /** A producer requested an identity. */
   'replaced'
 
-/** The outcome stands. All participants get a marker. */
+/** Records the final outcome of a transaction. All participants then get a marker. */
 export interface TransactionEnding {
   readonly kind: 'ending'
   readonly id: string
   readonly number: number
   readonly isCommit: boolean
   readonly cause: EndCause
-  /** What the markers carry, with the producer id that counted before. */
+  /** The epoch in the markers. Their producer id is that of the identity before this entry. */
   readonly markerEpoch: number
-  /** Counts from now on. Null: a new producer id is needed, which whoever asks for an identity next gets. */
+  /** The identity from now on. Null if a new producer id is needed, which the next requester gets. */
   readonly next: Identity | null
   /** As in {@link ProducerInitialized}. */
   readonly previous: Identity | null
   readonly at: number
 }
 
-/** All participants have their marker. The next `joined` or `producer` says the same, so this is written only when none of them comes. */
+/**
+ * Records that all participants have their marker. The next `joined` or `producer` entry implies the same, so this one
+ * is written only if neither follows.
+ */
 export interface TransactionEnded {
   readonly kind: 'ended'
   readonly id: string
@@ -71,11 +82,11 @@ export interface TransactionEnded {
   readonly at: number
 }
 
-/** Nobody has used the id for long. */
+/** Removes a transactional id that has been unused for a long time. */
 export interface ProducerGone {
   readonly kind: 'gone'
   readonly id: string
-  /** The last sign of life that the expiry judged by: an id that has shown another one since stays. */
+  /** The time of last activity on which the expiry was based. An id that has been active since is kept. */
   readonly at: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * All that is committed of the transactional ids of one partition of `__transactions`, on each of its replicas alike. It changes by the
- * entries of the log alone: no clock, no chance, no settings. What may enter, the coordinator has decided.
+ * The committed state of the transactional ids in one partition of `__transactions`, identical on all replicas. Only
+ * log entries change it: it uses no clock, randomness or settings. The coordinator validates entries beforehand.
  *
  * ```
  *   none ──joined──▶ open ──ending──▶ ending ──ended, or what comes next──▶ ended ──joined──▶ open
@@ -19,10 +19,10 @@ import type {
   TransactionEntry
 } from './transaction-entry.ts'
 
-/** `none`: who has the identity has not begun any. `ending`: participants may lack their marker. */
+/** In `none`, the present identity has not begun a transaction. In `ending`, participants may lack their marker. */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
-/** What an id takes besides its name and its participants, and what one of these takes: estimates. */
+/** The estimated sizes of a row without its name and participants, and of one participant. */
 const rowBytes = 400
 export const participantBytes = 20
 
@@ -30,18 +30,18 @@ export const participantBytes = 20
 export interface TransactionRow extends Owners {
   readonly id: string
   readonly timeoutMs: number
-  /** The last sign of life. */
+  /** The time of the last activity. */
   readonly at: number
-  /** Counts the transactions of the id; 0: there was none. */
+  /** The number of the id's newest transaction, or 0 if there has been none. */
   readonly number: number
   readonly phase: Phase
-  /** Who wrote in the transaction. */
+  /** The identity that wrote in the transaction. */
   readonly writer: Identity | null
   readonly startedAt: number
-  /** Of a transaction that is ending, or has ended. */
+  /** This and the next field apply only to a transaction that is ending or has ended. */
   readonly isCommit: boolean
   readonly markerEpoch: number
-  /** Nobody once it has ended. */
+  /** Empty once the transaction has ended. */
   readonly participants: ParticipantSet
 }
 
@@ -71,7 +71,7 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   get rows (): ReadonlyMap<string, TransactionRow> {
     return this.#rows
   }
-  /** An estimate. */
+  /** The estimated size of the table. */
   get bytes (): number {
     return this.#rows.size * rowBytes + this.#nameBytes + this.#participants * participantBytes
   }
@@ -175,7 +175,7 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     }
   }
 
-  /** What was the previous identity before stays so for the same reason. */
+  /** Applies a `producer` entry. If the previous identity is unchanged, it keeps its recorded cause. */
   #initialize (
     row: TransactionRow | undefined,
     { id, producerId, epoch, previous, timeoutMs, at }: ProducerInitialized
@@ -217,7 +217,7 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     }
   }
 
-  /** A transaction that nobody joined ends, too: only its producer goes on with the next identity. */
+  /** Applies an `ending` entry. A transaction without participants can end too, which only advances the identity. */
   #end (row: TransactionRow, { number, isCommit, cause, markerEpoch, next, previous, at }: TransactionEnding): void {
     const isNew = number > row.number
     if (!isNew && (number !== row.number || row.phase !== 'open')) return
