@@ -43,7 +43,8 @@ export class Descriptors {
   shortageAt (descriptor: number, kept = this.kept): string | undefined {
     return descriptor < this.max - kept
       ? undefined
-      : `nearly all of the ${this.max} files and connections that the broker may open are in use; raise the limit (ulimit -n, LimitNOFILE)`
+      : `nearly all of the ${this.max} files and connections that the broker may open are in use; ` +
+        'raise the limit (ulimit -n, LimitNOFILE)'
   }
 
   /** Returns why this many more partitions cannot be opened, or undefined if they can. */

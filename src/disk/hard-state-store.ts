@@ -141,7 +141,7 @@ export class HardStateStore {
    * group has at most one save in flight, so the number of groups bounds the queue.
    */
   save (group: string, state: HardState, saved: HardStateSaved): void {
-    assert(!this.#closed, 'the store is open')
+    assert(!this.#closed, 'the hard state store is closed')
     this.#waiting.push({ group, state, saved })
     this.#writing ??= this.#write()
   }

@@ -429,7 +429,7 @@ export class ActorSystem implements CellHost {
     // A non-atomic store is enough: the supervisor reads the word only after this thread has been silent for long.
     this.#words[currentActorWord] = cell.self
     try {
-      assert(++this.#turnReceives <= this.#limits.receivesPerTurnMax, 'actors send each other messages without end')
+      assert(++this.#turnReceives <= this.#limits.receivesPerTurnMax, 'endless message loop between actors')
       cell.actor!.receive(message, cell, this.now)
       if (this.#effects.length > 0) this.#runEffects(cell)
     } catch (error) {

@@ -43,7 +43,7 @@ export class Asks {
    * @param lateMax  the maximum number of failed requests that are remembered in order to drop their late replies
    */
   constructor (max: number, lateMax = 4096) {
-    assert((max & (max - 1)) === 0, 'most open requests must be a power of two')
+    assert((max & (max - 1)) === 0, 'the limit on open requests must be a power of two')
     this.#max = max
     this.#lateMax = lateMax
     this.#table = new Int32Array(max * 2)

@@ -44,7 +44,7 @@ class Pool {
   give (bytes: number): void {
     this.count--
     this.bytes -= bytes
-    assert(this.count >= 0 && this.bytes >= 0, 'more credit given back than was taken')
+    assert(this.count >= 0 && this.bytes >= 0, 'more credit returned than was taken')
   }
 }
 

@@ -39,7 +39,9 @@ export class HeapGuard {
     const used = getHeapStatistics().used_heap_size
     if (used > this.#bytesMax) {
       throw new HeapFull(
-        `the heap holds ${Math.floor(used / 2 ** 20)} MiB, ${Math.floor(this.#bytesMax / 2 ** 20)} are safe`
+        `the heap holds ${Math.floor(used / 2 ** 20)} MiB, the safe limit is ${
+          Math.floor(this.#bytesMax / 2 ** 20)
+        } MiB`
       )
     }
   }

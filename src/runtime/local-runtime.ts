@@ -105,9 +105,9 @@ export class LocalRuntime implements Placer {
     while (this.system.followDate()) {
       if (clock.monotonicMs() >= end) {
         throw new Error(
-          `the broker has the new date, but has not done all that is due by it after ${
+          `the broker has the new date, but the work that became due is unfinished after ${
             followMsMax / 1000
-          } s; it goes on`
+          } s; it continues`
         )
       }
       await new Promise<void>(resolve => {

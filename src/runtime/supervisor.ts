@@ -148,7 +148,9 @@ export class Supervisor implements Placer {
       if (former?.ending === false) return
       if (former !== undefined) await this.#endActor(former)
       const placed = { id, spec, given: thread !== undefined, thread: thread ?? this.#leastLoaded(spec), ending: false }
-      if (this.#slots[placed.thread]?.givenUp !== false) throw new ThreadGone(`thread ${placed.thread} stays down`)
+      if (this.#slots[placed.thread]?.givenUp !== false) {
+        throw new ThreadGone(`thread ${placed.thread} is down permanently`)
+      }
       this.#placed.set(id, placed)
       try {
         await this.#startActor(placed)
@@ -484,7 +486,7 @@ export class Supervisor implements Placer {
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
       relatives[a.index]! - relatives[b.index]! || load(a) - load(b)
     )
-    if (best === undefined) throw new ThreadGone('no thread runs')
+    if (best === undefined) throw new ThreadGone('no thread is running')
     return best.index
   }
 

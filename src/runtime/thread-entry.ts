@@ -3,5 +3,5 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
 import { serveThread } from './thread.ts'
 
-assert(parentPort !== null, 'this module is a thread, not a program')
+assert(parentPort !== null, 'this module must run in a worker thread')
 await serveThread(workerData, parentPort)

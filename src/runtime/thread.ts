@@ -159,7 +159,7 @@ export class Thread {
         reject(error)
       }
       const timer = setTimeout(
-        () => end(new CallExpired(`thread ${this.thread} did not answer within ${deadlineMs} ms`)),
+        () => end(new CallExpired(`thread ${this.thread} did not respond within ${deadlineMs} ms`)),
         deadlineMs
       )
       this.#callsInFlight.add(end)
@@ -291,7 +291,7 @@ async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_resolve, reject) => {
     timer = setTimeout(
-      () => reject(new CallExpired(`the supervisor did not answer within ${deadlineMs} ms`)),
+      () => reject(new CallExpired(`the supervisor did not respond within ${deadlineMs} ms`)),
       deadlineMs
     )
   })

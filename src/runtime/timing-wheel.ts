@@ -113,7 +113,7 @@ export class TimingWheel {
    */
   insert (owner: number, row: number, due: number): number {
     assert(Number.isSafeInteger(due), 'times are whole milliseconds')
-    assert(owner >= 0 && owner <= ownerMax, 'an owner is a small number')
+    assert(owner >= 0 && owner <= ownerMax, 'owner out of range')
     const entry = this.#take()
     this.#owners[entry] = owner
     this.#rows[entry] = row

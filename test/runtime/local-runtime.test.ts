@@ -109,7 +109,7 @@ t.test('a date is followed when a whole round of actors had nothing to do', asyn
 t.test('who waits for actors that never come to an end is told so', async t => {
   const { scheduler, runtime } = await withWork([Infinity])
   const told = t.rejects(runtime.followDate(), {
-    message: /has the new date, but has not done all that is due by it after 60 s/
+    message: /has the new date, but the work that became due is unfinished after 60 s/
   })
   scheduler.now += 60_000
   await scheduler.advance(10)

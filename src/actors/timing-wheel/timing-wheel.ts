@@ -74,7 +74,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     let number = this.#numbers.get(owner)
     if (number === undefined) {
       number = this.#freeNumbers.pop() ?? this.#owners.length
-      if (number >= ownersMax) throw new Error('more partitions with pending messages than a thread can have')
+      if (number >= ownersMax) throw new Error('too many partitions with pending messages on one thread')
       this.#owners[number] = owner
       this.#numbers.set(owner, number)
     }

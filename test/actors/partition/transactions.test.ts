@@ -237,7 +237,7 @@ t.test('a sync that fails and takes a marker along: the partition begins anew fr
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1)), ErrorCode.NONE, '`interval` answers before the sync')
   t.equal(leader.state.transactions!.openCount, 0)
   await cluster.until(() => leader.crashes.length > 0, 'it begins anew')
-  t.match(leader.crashes.splice(0), [{ message: 'the log has lost the end of transactions' }])
+  t.match(leader.crashes.splice(0), [{ message: 'the log was truncated below committed transaction markers' }])
   await cluster.until(() => leader.state.transactions?.openCount === 1 && leader.replica.canAppend, 'it is back')
   cluster.mark(leader, 1)
   cluster.tellOutcome(leader, { 0: { outcome: 'committed', number: 1, markerEpoch: 0 } })
