@@ -208,7 +208,7 @@ class RealFile implements DiskFile, IoJob {
    * Whether synced writes use the first descriptor and a separate sync instead. They do when descriptors are scarce,
    * and on platforms where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
-  #syncsApart = process.platform !== 'linux'
+  #syncsSeparately = process.platform !== 'linux'
   #inFlight = 0
   #whenIdle: (() => void) | undefined
   #parts: readonly Uint8Array[] = []
@@ -253,11 +253,11 @@ class RealFile implements DiskFile, IoJob {
 
   /** Starts or continues the write. The caller holds a slot of the sync quota. */
   start (): void {
-    if (this.#sync && this.#syncFd < 0 && !this.#syncsApart) {
+    if (this.#sync && this.#syncFd < 0 && !this.#syncsSeparately) {
       fs.open(this.path, fs.constants.O_WRONLY | fs.constants.O_DSYNC, this.#onSyncFd)
       return
     }
-    const fd = this.#sync && !this.#syncsApart ? this.#syncFd : this.fd
+    const fd = this.#sync && !this.#syncsSeparately ? this.#syncFd : this.fd
     const parts = this.#parts
     if (parts.length === 1) fs.write(fd, parts[0]!, 0, parts[0]!.length, this.#position, this.#onWritten)
     else fs.writev(fd, parts, this.#position, this.#onWritten)
@@ -267,7 +267,7 @@ class RealFile implements DiskFile, IoJob {
     if (error !== null && !isOutOfDescriptors(error)) return this.#finish(error)
     if (error === null && this.#descriptors.shortageAt(fd) === undefined) this.#syncFd = fd
     else {
-      this.#syncsApart = true
+      this.#syncsSeparately = true
       if (error === null) return fs.close(fd, () => this.start())
     }
     this.start()
@@ -278,7 +278,7 @@ class RealFile implements DiskFile, IoJob {
     this.#written += written
     this.#left -= written
     if (this.#left === 0) {
-      if (this.#sync && this.#syncsApart) fs.fdatasync(this.fd, error => this.#finish(error ?? undefined))
+      if (this.#sync && this.#syncsSeparately) fs.fdatasync(this.fd, error => this.#finish(error ?? undefined))
       else this.#finish(undefined)
       return
     }

@@ -76,7 +76,7 @@ export class LocalRuntime implements Placer {
 
   async place (name: string, spec: ActorSpec): Promise<ActorId> {
     const id = this.#names.idOf(name)
-    await this.#inTurn(name, async () => {
+    await this.#serialize(name, async () => {
       if (this.#placed.has(name)) return
       await this.system.start(id, factoryOf(this.#running, spec))
       this.#placed.add(name)
@@ -85,7 +85,7 @@ export class LocalRuntime implements Placer {
   }
 
   async remove (name: string): Promise<void> {
-    await this.#inTurn(name, async () => {
+    await this.#serialize(name, async () => {
       if (!this.#placed.delete(name)) return
       await this.system.stop(this.#names.idOf(name))
       this.#names.retire(name)
@@ -124,7 +124,7 @@ export class LocalRuntime implements Placer {
     return clean
   }
 
-  async #inTurn (name: string, work: () => Promise<void>): Promise<void> {
+  async #serialize (name: string, work: () => Promise<void>): Promise<void> {
     const turn = (this.#last.get(name) ?? Promise.resolve()).then(work)
     const settled = turn.catch(() => {})
     this.#last.set(name, settled)

@@ -143,7 +143,7 @@ export class Supervisor implements Placer {
 
   async place (name: string, spec: ActorSpec, thread?: ThreadIndex): Promise<ActorId> {
     const id = this.#names.idOf(name)
-    await this.#inTurn(id, async () => {
+    await this.#serialize(id, async () => {
       const former = this.#placed.get(id)
       if (former?.ending === false) return
       if (former !== undefined) await this.#endActor(former)
@@ -167,7 +167,7 @@ export class Supervisor implements Placer {
   async remove (name: string): Promise<void> {
     const id = this.#names.find(name)
     if (id === undefined) return
-    await this.#inTurn(id, async () => {
+    await this.#serialize(id, async () => {
       const placed = this.#placed.get(id)
       if (placed === undefined) return
       await this.#endActor(placed)
@@ -178,7 +178,7 @@ export class Supervisor implements Placer {
   async move (name: string, to: ThreadIndex): Promise<void> {
     const id = this.#names.find(name)
     if (id === undefined) return
-    await this.#inTurn(id, async () => {
+    await this.#serialize(id, async () => {
       const placed = this.#placed.get(id)
       if (placed === undefined || placed.ending || placed.thread === to || !this.#slots[to]!.running) return
       await this.#moveActor(placed, to)
@@ -409,7 +409,7 @@ export class Supervisor implements Placer {
     )
     this.#onEvent({ kind: 'thread-replaced', thread: slot.index, attempt: slot.attempt, actors: actors.length })
     for (const placed of actors) {
-      this.#inTurn(placed.id, async () => {
+      this.#serialize(placed.id, async () => {
         if (
           this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === slot.index &&
           slot.thread === thread
@@ -504,7 +504,7 @@ export class Supervisor implements Placer {
     }))
   }
 
-  async #inTurn (id: ActorId, work: () => Promise<void>): Promise<void> {
+  async #serialize (id: ActorId, work: () => Promise<void>): Promise<void> {
     const turn = (this.#last.get(id) ?? Promise.resolve()).then(work)
     const settled = turn.catch(() => {})
     this.#last.set(id, settled)

@@ -35,7 +35,7 @@ interface Search {
   readonly epoch: number
   /** See {@link OpenTransactions.openFrom}. The producer may have another transaction open when the replies arrive. */
   readonly first: number
-  failures: number
+  repliesLeft: number
   isCertain: boolean
 }
 
@@ -73,7 +73,7 @@ export class Outcomes {
     if (this.#searches.has(producerId)) return true
     const [epoch, first] = [transactions.openEpoch(producerId), transactions.openFrom(producerId)]
     if (epoch === undefined || first === undefined || this.#searches.size >= searchesMax) return false
-    const search = { producerId, epoch, first, failures: transactionsTopic.partitions, isCertain: true }
+    const search = { producerId, epoch, first, repliesLeft: transactionsTopic.partitions, isCertain: true }
     this.#searches.set(producerId, search)
     for (let index = 0; index < transactionsTopic.partitions; index++) {
       const body = { kind: 'find-outcome', producerId, epoch }
@@ -95,7 +95,7 @@ export class Outcomes {
     const search = this.#inFlight.get(reply.correlation)
     if (search === undefined) return false
     this.#inFlight.delete(reply.correlation)
-    search.failures--
+    search.repliesLeft--
     const { producerId, epoch, first } = search
     if (this.#searches.get(producerId) !== search) return true
     const outcome = reply.kind === 'outcome-known' && (reply as OutcomeKnown).errorCode === ErrorCode.NONE
@@ -103,7 +103,7 @@ export class Outcomes {
       : undefined
     if (outcome === undefined) search.isCertain = false
     const isKnown = outcome !== undefined && outcome.outcome !== 'unknown'
-    if (!isKnown && search.failures > 0) return true
+    if (!isKnown && search.repliesLeft > 0) return true
     this.#searches.delete(producerId)
     const hasEnded = transactions?.openFrom(producerId) !== first
     if (hasEnded || !(isKnown || search.isCertain)) this.#nothingFound(producerId, hasEnded, out)

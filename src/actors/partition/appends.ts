@@ -58,7 +58,7 @@ export class Appends {
   readonly #counts: AppendCounts
   /** Appends with acks=all wait for their commit in `#waiting`; those with acks=1 wait for the leader's own disk. */
   readonly #waiting = new WaitingAppends()
-  readonly #waitingOwn = new WaitingAppends()
+  readonly #waitingForDisk = new WaitingAppends()
   readonly #joins: Joins
   readonly #returning: ReturningProducers
   #out: Outbox | undefined
@@ -81,7 +81,7 @@ export class Appends {
   }
 
   get waitingCount (): number {
-    return this.#waiting.count + this.#waitingOwn.count + this.#joins.count
+    return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count
   }
 
   receive (append: Append, out: Outbox, now: number): void {
@@ -98,8 +98,8 @@ export class Appends {
     const log = this.#replica.log
     const id = producerIdOf(records, 0)
     const delta = lastOffsetDeltaOf(records, 0)
-    const isPart = isTransactional(records, 0)
-    const acks = isPart ? -1 : append.acks
+    const inTransaction = isTransactional(records, 0)
+    const acks = inTransaction ? -1 : append.acks
     if (id >= 0) {
       const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
       if (check.kind === 'duplicate') {
@@ -118,7 +118,7 @@ export class Appends {
     }
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
-    const repeated = dedup === undefined || delayed !== undefined || isPart
+    const repeated = dedup === undefined || delayed !== undefined || inTransaction
       ? undefined
       : dedup.take(records, baseOffset, this.#options.wallMs(now))
     const duplicateCount = repeated?.count ?? 0
@@ -132,7 +132,9 @@ export class Appends {
     maintenance.watchLog(out)
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
-    else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, replyOffset, replyTo, correlation, duplicateCount)
+    else {
+      ;(acks === 1 ? this.#waitingForDisk : this.#waiting).push(end, replyOffset, replyTo, correlation, duplicateCount)
+    }
   }
 
   /**
@@ -183,14 +185,14 @@ export class Appends {
 
   #problem ({ records, acks, transaction }: Append, now: number): number {
     const limits = this.#options.limits()
-    const isPart = isTransactional(records, 0)
-    const problem = this.#logProblem(records, isPart ? -1 : acks, limits)
+    const inTransaction = isTransactional(records, 0)
+    const problem = this.#logProblem(records, inTransaction ? -1 : acks, limits)
     if (problem !== ErrorCode.NONE) return problem
     const fault = validateBatch(records, 0, records.length)
     if (fault !== BatchFault.none) return errorOfFault(fault)
     const id = producerIdOf(records, 0)
-    if (isPart && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
-    if (!isPart && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
+    if (inTransaction && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
+    if (!inTransaction && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
     return this.#options.check.check(records, limits, now)
   }
 
@@ -218,7 +220,7 @@ export class Appends {
   /** Leader only: acknowledges the appends whose batches now satisfy their `acks` setting. */
   acknowledge (out: Outbox): void {
     this.#out = out
-    if (this.#waitingOwn.count > 0) this.#waitingOwn.take(this.#replica.log.durableEndOffset, this.#committed)
+    if (this.#waitingForDisk.count > 0) this.#waitingForDisk.take(this.#replica.log.durableEndOffset, this.#committed)
     if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd, this.#committed)
     this.#out = undefined
   }
@@ -237,7 +239,7 @@ export class Appends {
     const fail = (replyTo: ActorId, correlation: number): void =>
       this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
     this.#waiting.take(Infinity, fail)
-    this.#waitingOwn.take(Infinity, fail)
+    this.#waitingForDisk.take(Infinity, fail)
     this.#joins.deposed(out)
     this.#returning.deposed()
   }

@@ -140,9 +140,9 @@ export class BatchCheck {
   }
 
   #open (batch: Uint8Array, codec: number, count: number, limits: Limits, now: number): ErrorCode {
-    let isSound = false
+    let isValid = false
     try {
-      isSound = this.#scan.read(
+      isValid = this.#scan.read(
         decompress(codec, batch.subarray(batchHeaderBytes), unpackedBytesMax),
         0,
         count,
@@ -151,9 +151,9 @@ export class BatchCheck {
     } catch (error) {
       if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
     }
-    this.#unopenedNext = isSound ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0
+    this.#unopenedNext = isValid ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0
     this.#unopened = this.#unopenedNext
-    return isSound ? this.#checkTimestamps(batch, limits, now) : ErrorCode.INVALID_RECORD
+    return isValid ? this.#checkTimestamps(batch, limits, now) : ErrorCode.INVALID_RECORD
   }
 
   #checkTimestamps (batch: Uint8Array, { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits, now: number): ErrorCode {

@@ -159,10 +159,10 @@ const fetched: MessageCodec<Fetched> = {
     view.setFloat64(offset + 8, highWatermark, true)
     view.setFloat64(offset + 16, logStartOffset, true)
     view.setFloat64(offset + 96, lastStableOffset, true)
-    const isApart = diverging !== undefined && diverging !== null
+    const hasDiverged = diverging !== undefined && diverging !== null
     view.setUint32(
       offset + 24,
-      isApart
+      hasDiverged
         ? isDiverging
         : plan === null
         ? 0
@@ -170,7 +170,7 @@ const fetched: MessageCodec<Fetched> = {
           (plan.aborted === null ? isAbortedOnFile : 0),
       true
     )
-    if (isApart) {
+    if (hasDiverged) {
       view.setFloat64(offset + 32, diverging.epoch, true)
       view.setFloat64(offset + 40, diverging.endOffset, true)
       return

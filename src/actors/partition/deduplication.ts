@@ -83,7 +83,7 @@ export class Deduplication {
    * their newest timestamp.
    */
   readonly #kept: number[] = []
-  #youngestMs = -1
+  #newestMs = -1
   #firstOffset = -1
   #lastOffset = -1
 
@@ -122,7 +122,7 @@ export class Deduplication {
         original: { baseOffset: this.#firstOffset, lastOffset: this.#lastOffset }
       }
     }
-    const rest = frameKept(batch, payload, this.#kept, this.#youngestMs)
+    const rest = frameKept(batch, payload, this.#kept, this.#newestMs)
     // Remember the rewritten batch as followers will read it, because its last record may have a different offset now.
     this.#table.truncate(offset)
     this.remember(rest, offset)
@@ -186,7 +186,7 @@ export class Deduplication {
     // For records without a timestamp, the leader has written the arrival time into this header field.
     const untimedMs = maxTimestampOf(batch, 0)
     this.#kept.length = 0
-    this.#youngestMs = this.#firstOffset = this.#lastOffset = -1
+    this.#newestMs = this.#firstOffset = this.#lastOffset = -1
     let at = 0
     for (let i = 0; i < count; i++) {
       const start = at
@@ -205,7 +205,7 @@ export class Deduplication {
       }
       if (isKnown) table.add(this.#hash, offset + delta, timeMs)
       this.#kept.push(start, at)
-      this.#youngestMs = Math.max(this.#youngestMs, timeMs)
+      this.#newestMs = Math.max(this.#newestMs, timeMs)
     }
     if (at !== payload.length) throw new RecordError('more bytes than records')
   }

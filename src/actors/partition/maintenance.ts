@@ -64,7 +64,7 @@ export class Maintenance {
   readonly #replica: Replica
   readonly #deletions: Deletions
   readonly #pending: Pending
-  #isSet = false
+  #isScheduled = false
   /** Whether anything was appended since the last round. */
   #written = false
   #checkpointedAt = -Infinity
@@ -97,7 +97,7 @@ export class Maintenance {
   }
 
   receive (message: MaintenanceMessage, out: Outbox, now: number): void {
-    if (message.kind === 'maintenance') this.#keepUp(out, now)
+    if (message.kind === 'maintenance') this.#runRound(out, now)
     else out.timer(this.#applyRetention(out, now) ? retentionPace.checkMs : 2 * maintenanceMs, retentionCheck)
   }
 
@@ -141,25 +141,25 @@ export class Maintenance {
       this.#endSeen = log.logEndOffset
       this.#written = true
     }
-    if (this.#isSet) return
+    if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot ||
       this.#isDeletedUnsaved
-    if (this.#written || isWaiting || this.#pending.needsMaintenance) this.#set(out)
+    if (this.#written || isWaiting || this.#pending.needsMaintenance) this.#schedule(out)
   }
 
   /**
    * Sets the maintenance timer. An idle partition has none: the first append after a pause starts the timer, and it
    * stops one round after the last append.
    */
-  #set (out: Outbox): void {
-    if (this.#isSet) return
-    this.#isSet = true
+  #schedule (out: Outbox): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
     out.timer(Math.min(maintenanceMs, this.#options.limits().flushIntervalMs), maintenanceDue)
   }
 
-  #keepUp (out: Outbox, now: number): void {
+  #runRound (out: Outbox, now: number): void {
     const { log } = this.#replica
-    this.#isSet = false
+    this.#isScheduled = false
     this.#noteSaved()
     const due = now - this.#checkpointedAt >= maintenanceMs
     if (due && this.#pending.needsMaintenance) {
@@ -177,7 +177,7 @@ export class Maintenance {
     const again = this.#written || !due
     this.#written = false
     this.#deletions.move(out)
-    if (again) this.#set(out)
+    if (again) this.#schedule(out)
     else this.watchLog(out)
   }
 

@@ -116,7 +116,7 @@ export class PartitionState implements DerivedState {
   }
 
   /** Applies a client's batch to the state of its producer and transaction. */
-  wrote (batch: Uint8Array, offset: number, isPart = isTransactional(batch, 0)): void {
+  wrote (batch: Uint8Array, offset: number, inTransaction = isTransactional(batch, 0)): void {
     const id = producerIdOf(batch, 0)
     if (id < 0) return
     const epoch = producerEpochOf(batch, 0)
@@ -128,7 +128,7 @@ export class PartitionState implements DerivedState {
       lastOffsetDeltaOf(batch, 0),
       maxTimestampOf(batch, 0)
     )
-    if (isPart) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
+    if (inTransaction) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
   }
 
   /** Applies a transaction marker. */

@@ -34,9 +34,9 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   readonly #numbers = new Map<ActorId, number>()
   readonly #freeNumbers: number[] = []
   /** The numbers of departed owners whose entries are still in the wheel, and wait for the next sweep. */
-  #left: number[] = []
+  #departed: number[] = []
   /** The numbers of departed owners whose entries the current sweep removes. */
-  #leaving: number[] = []
+  #sweeping: number[] = []
   #sweepFrom = 0
   /**
    * The items due in this turn, by owner. An owner stays in the map until it has been told that nothing more is due.
@@ -88,7 +88,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     this.#numbers.delete(owner)
     this.#due.delete(owner)
     this.#owners[number] = undefined
-    this.#left.push(number)
+    this.#departed.push(number)
   }
 
   readonly #take = (number: number, row: number): void => {
@@ -109,22 +109,22 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
       if (isPartial) this.#due.set(owner, [])
     }
     if (!isPartial) this.#due.clear()
-    if (this.#isLeft) this.#clean()
+    if (this.#needsSweep) this.#sweep()
     else this.#wheel.shrink(shrinkEntriesMax)
-    this.#sleep(isPartial || this.#isLeft ? 0 : this.#wheel.nextDue - nowMs, out, now)
+    this.#sleep(isPartial || this.#needsSweep ? 0 : this.#wheel.nextDue - nowMs, out, now)
     return isDue || this.#wheel.nextDue <= nowMs
   }
 
-  get #isLeft (): boolean {
-    return this.#left.length + this.#leaving.length > 0
+  get #needsSweep (): boolean {
+    return this.#departed.length + this.#sweeping.length > 0
   }
 
-  #clean (): void {
-    if (this.#leaving.length === 0) [this.#leaving, this.#left] = [this.#left, []]
+  #sweep (): void {
+    if (this.#sweeping.length === 0) [this.#sweeping, this.#departed] = [this.#departed, []]
     this.#sweepFrom = this.#wheel.removeOf(number => this.#owners[number] === undefined, this.#sweepFrom, entriesMax)
     if (this.#sweepFrom > 0) return
-    for (const number of this.#leaving) this.#freeNumbers.push(number)
-    this.#leaving = []
+    for (const number of this.#sweeping) this.#freeNumbers.push(number)
+    this.#sweeping = []
   }
 
   /** @param nextMs  the time until the wheel has work to do, or Infinity if it is empty */

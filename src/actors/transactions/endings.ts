@@ -134,7 +134,7 @@ export class Endings {
     const { participant, markers, isRetry } = request
     participant.requestCount--
     if (isRetry) this.#retries--
-    const rejected = markers.filter((_, index) => !isTaken(reply, index))
+    const rejected = markers.filter((_, index) => !isAccepted(reply, index))
     for (const [id, marker] of rejected) participant.markers.set(id, marker)
     if (rejected.length === 0) participant.failures = 0
     else if (participant.pause.dueMs === Infinity) {
@@ -210,7 +210,7 @@ export class Endings {
 }
 
 /** Returns whether the participant accepted a marker. A deleted partition needs none, and counts as accepting. */
-function isTaken (reply: Reply, index: number): boolean {
+function isAccepted (reply: Reply, index: number): boolean {
   return reply.kind === 'topic-unknown' ||
     (reply.kind === 'markers-written' && (reply as MarkersWritten).errorCodes[index] === ErrorCode.NONE)
 }

@@ -84,19 +84,19 @@ export function initialize (requester: Requester, { identity, previous }: Owners
  * Returns the identities, and the epoch of the markers, after a transaction has ended.
  *
  * @param identity  the owner of the transaction
- * @param goesOn    how the producer continues: with the `same` epoch, with a `raised` one, or `never`, as another
+ * @param nextEpoch    how the producer continues: with the `same` epoch, with a `raised` one, or `never`, as another
  *   instance has replaced it
  */
 export function end (
-  goesOn: 'same' | 'raised' | 'never',
+  nextEpoch: 'same' | 'raised' | 'never',
   identity: Identity,
   previous: Identity | null,
   epochMax: number
 ): Succession & { readonly markerEpoch: number } {
-  if (goesOn === 'same') return { markerEpoch: identity.epoch, next: identity, previous: bare(previous) }
+  if (nextEpoch === 'same') return { markerEpoch: identity.epoch, next: identity, previous: bare(previous) }
   return {
     markerEpoch: identity.epoch + 1,
     next: after(identity, epochMax),
-    previous: goesOn === 'raised' ? identity : null
+    previous: nextEpoch === 'raised' ? identity : null
   }
 }

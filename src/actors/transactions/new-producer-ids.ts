@@ -42,17 +42,20 @@ export class NewProducerIds {
    * @returns the transactional ids that stop waiting, and whether the allocation succeeded; undefined if the reply
    *   belongs to another request
    */
-  onReply (reply: Reply, out: Outbox): { readonly isThere: boolean, readonly waited: readonly string[] } | undefined {
+  onReply (
+    reply: Reply,
+    out: Outbox
+  ): { readonly isAllocated: boolean, readonly waited: readonly string[] } | undefined {
     if (!this.#inFlight.delete(reply.correlation)) return undefined
     const { errorCode, producerId } = reply.kind === 'producer-id-allocated'
       ? reply as ProducerIdAllocated
       : { errorCode: -1, producerId: -1 }
-    const isThere = errorCode === ErrorCode.NONE
+    const isAllocated = errorCode === ErrorCode.NONE
     // Some clients treat producer id 0 as none.
-    if (isThere && producerId > 0) this.#ids.push(producerId)
-    const waited = [...this.#waiting.values().take(isThere ? this.#ids.length : Infinity)]
+    if (isAllocated && producerId > 0) this.#ids.push(producerId)
+    const waited = [...this.#waiting.values().take(isAllocated ? this.#ids.length : Infinity)]
     for (const id of waited) this.#waiting.delete(id)
-    if (isThere) this.fill(out)
-    return { isThere, waited }
+    if (isAllocated) this.fill(out)
+    return { isAllocated, waited }
   }
 }

@@ -165,7 +165,7 @@ export class TransactionCoordinator {
    * their reply. The coordinator must not be used afterwards.
    */
   deposed (out: Outbox): void {
-    for (const { request } of this.#busy.waiting()) sendOn(request, out)
+    for (const { request } of this.#busy.waiting()) redirect(request, out)
     this.#deadlines.disarm(out)
   }
 
@@ -216,7 +216,7 @@ export class TransactionCoordinator {
     if (producerIds === undefined && !this.#endings.onReply(reply, out, now)) return false
     for (const id of producerIds?.waited ?? []) {
       const held = this.#held.get(id)
-      if (producerIds!.isThere) this.#release(id)
+      if (producerIds!.isAllocated) this.#release(id)
       else if (held !== undefined) this.#giveUp(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     this.settle(out, now)
@@ -266,7 +266,7 @@ export class TransactionCoordinator {
       dueMs: now + (request.kind === 'join-transaction' ? Math.min(request.waitMs, joinWaitMsMax) : waitMs)
     }
     const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) ||
-      (!this.#busy.isAwaited(id) && this.#goesAlong(held))
+      (!this.#busy.isAwaited(id) && this.#canRunAlongside(held))
     if (mayGo) this.#handle(held, out, now)
     else this.#wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out)
   }
@@ -294,13 +294,13 @@ export class TransactionCoordinator {
    * Returns whether the request may run alongside the joins in flight. Joins of one transaction do not wait for each
    * other.
    */
-  #goesAlong ({ request }: HeldRequest): boolean {
+  #canRunAlongside ({ request }: HeldRequest): boolean {
     return request.kind === 'join-transaction' && request.adds && this.#joining.has(request.transactionalId)
   }
 
   #resume (id: string, out: Outbox, now: number): void {
     this.#followTransaction(id, now)
-    const next = (): HeldRequest | undefined => this.#busy.take(id, held => this.#goesAlong(held))
+    const next = (): HeldRequest | undefined => this.#busy.take(id, held => this.#canRunAlongside(held))
     for (let held = next(); held !== undefined; held = next()) {
       this.#deadlines.clear(held.deadline!)
       this.#handle(held, out, now)
@@ -623,11 +623,11 @@ export class TransactionCoordinator {
 
 function tellDecided (request: TransactionRequest, reply: TransactionReply, isCertain: boolean, out: Outbox): void {
   if (isCertain) out.tell(request.replyTo, reply)
-  else sendOn(request, out)
+  else redirect(request, out)
 }
 
 /** Replies `undeliverable`, so that the requester retries with the next coordinator. */
-function sendOn ({ replyTo, correlation }: TransactionRequest, out: Outbox): void {
+function redirect ({ replyTo, correlation }: TransactionRequest, out: Outbox): void {
   out.tell(replyTo, undeliverable(correlation, 'restarting'))
 }
 
