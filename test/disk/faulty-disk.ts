@@ -167,7 +167,7 @@ export class FaultyDisk implements Disk {
         continue
       }
       applyName(this.#durableNames, change)
-      // What happened inside a folder before it was moved or removed goes with it.
+      // Earlier changes inside a folder follow it when it is moved or removed.
       if (change.kind === 'folder-moved') {
         pending.splice(
           0,
@@ -257,13 +257,13 @@ export class FaultyDisk implements Disk {
     this.counts.set(operation, (this.counts.get(operation) ?? 0) + 1)
   }
 
-  /** Notes a write under way, which a kill may tear; returns how to take the note back. */
+  /** Records a write in flight, which a kill may tear. Returns a function that removes the record. */
   inFlight (write: InFlightWrite): () => void {
     this.#inFlight.add(write)
     return () => this.#inFlight.delete(write)
   }
 
-  /** Writes as much as there is room for. @throws ENOSPC if that was not all */
+  /** Writes as many bytes as the free space allows. @throws ENOSPC if some did not fit */
   put (file: FaultyFile, path: string, parts: readonly Uint8Array[], position: number): void {
     for (const part of parts) {
       const growth = Math.max(0, position + part.length - file.current.size)

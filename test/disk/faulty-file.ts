@@ -22,9 +22,9 @@ function apply (to: SparseBytes, change: Change): void {
 export class FaultyFile {
   readonly id: number
   modifiedMs = 0
-  /** What reads see: the page cache. */
+  /** The page cache, which is what reads see. */
   current = new SparseBytes()
-  /** What is on the disk, and what was changed since: kept only on a disk that can crash. */
+  /** The durable content, and the changes since. They are kept only on a disk that can crash. */
   readonly #durable: SparseBytes | undefined
   #changes: Change[] = []
   /** How many changes there were before the first of `#changes`. */
@@ -66,7 +66,7 @@ export class FaultyFile {
     return taken
   }
 
-  /** Power is lost: of what was not synced, each change is there, missing, or there in some sectors only. */
+  /** Simulates a power loss: each unsynced change survives, is lost, or survives only in some sectors. */
   crash (random: RandomSource): void {
     for (const change of this.#changes) {
       const fate = random.next()

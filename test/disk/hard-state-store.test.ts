@@ -1,4 +1,4 @@
-/** What a start makes of terms and votes that the process before it had not made durable. */
+/** Tests how a start treats terms and votes that the previous process had not made durable. */
 import t from 'tap'
 import type { Term } from '../../src/base/domain/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'

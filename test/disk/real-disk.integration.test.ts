@@ -18,7 +18,7 @@ import { FaultyDisk } from './faulty-disk.ts'
 
 const root = t.testdir()
 
-/** What a descriptor of this process leads to; '' when it is closed by now. */
+/** Returns the target of one of this process's descriptors, or '' if it is closed. */
 function linkOf (fd: string): string {
   try {
     return fs.readlinkSync(`/proc/self/fd/${fd}`)

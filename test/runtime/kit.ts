@@ -17,7 +17,7 @@ export interface Timed {
   readonly message: Message
 }
 
-/** What one message made an actor do. */
+/** Records the output that one message caused an actor to produce. */
 export class KitOutbox implements Outbox {
   readonly self: ActorId
   readonly told: Told[] = []

@@ -1,4 +1,4 @@
-/** Two systems with a ring each way: what is too large for it harms nobody. */
+/** Tests two actor systems with a ring in each direction. A message that is too large for the ring does no harm. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'

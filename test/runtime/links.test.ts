@@ -1,4 +1,4 @@
-/** The links of three threads, stepped by hand: who is woken, and that no frame is left in a ring unnoticed. */
+/** Steps the links of three threads by hand, to test which threads are woken and that no frame goes unnoticed. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'

@@ -131,7 +131,7 @@ t.test('property: any mix of writing, publishing, reading and releasing equals a
             const bytes = fill(length, tag)
             const offset = writer.reserve(length)
             if (offset < 0) {
-              // It may only refuse when what is in it, with padding and a wrap, could be in the way.
+              // The ring may reject a frame only if its content, with padding and a wrap, could leave too little space.
               if (hidden.length + visible.length + held.length === 0) return false
               continue
             }

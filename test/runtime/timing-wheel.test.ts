@@ -143,7 +143,7 @@ t.test('a slot with many entries is in place before it begins', async t => {
   const wheel = new TimingWheel(start)
   const slotMs = 2 ** 16
   const begin = (Math.floor(start / slotMs) + 20) * slotMs
-  // What is due first is the last in its slot.
+  // The entry that is due first is the last in its slot.
   const due = Float64Array.from({ length: count }, (_, row) => begin + count - 1 - row)
   for (const [row, at] of due.entries()) wheel.insert(0, row, at)
   let lateMs = 0

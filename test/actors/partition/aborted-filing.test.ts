@@ -35,7 +35,7 @@ class Kit extends PartitionCluster {
     )
   }
 
-  /** What readers of committed messages get from the beginning on: the offsets of batches. */
+  /** Returns the offsets of the batches that a read-committed consumer gets from the beginning. */
   async readAll (node: Replying): Promise<number[]> {
     const seen: number[] = []
     const reader = new SegmentReader({ disk: node.disk, clock: this.scheduler.clock })

@@ -1,4 +1,4 @@
-/** Which batches of clients a leader takes, and what it makes of the times in their headers. */
+/** Tests which client batches a leader accepts, and how it treats the timestamps in their headers. */
 import { Buffer } from 'node:buffer'
 import t from 'tap'
 import { BatchCheck } from '../../../src/actors/partition/batch-check.ts'
@@ -22,7 +22,7 @@ function batch (input: BatchInput, codec: number, maxTimestamp?: number): Uint8A
   return made
 }
 
-/** What a batch's header says once it was taken, or why it was not. */
+/** Returns the header's timestamp of an accepted batch, or the error of a rejected one. */
 function taken (check: BatchCheck, bytes: Uint8Array, more: Partial<typeof limits> = {}): number | string {
   const code = check.check(bytes, { ...limits, ...more }, now)
   if (code !== NONE) {

@@ -1,4 +1,4 @@
-/** Messages that come again: what is stored of them, what their producers are told, and what each replica knows of them. */
+/** Tests duplicate messages: what is stored, which replies producers get, and what each replica remembers. */
 import t from 'tap'
 import fc from '../../properties.ts'
 import { type DedupConfig, Deduplication } from '../../../src/actors/partition/deduplication.ts'
@@ -149,7 +149,7 @@ t.test('leader, follower and a start know the same, whatever is sent, cut, and l
       const snapshot = leader.snapshot()
       if (!Buffer.from(snapshot).equals(follower.snapshot())) return false
       if (!restarts) continue
-      // What followed led, and the other one restarts from its snapshot.
+      // The follower becomes the leader, and the old leader restarts from its snapshot.
       ;[leader, follower] = [follower, new PartitionState(config)]
       follower.restore(snapshot)
     }
@@ -207,7 +207,7 @@ async function sent (cluster: PartitionCluster, node: Replying, ids: readonly st
   return cluster.respond(node, correlation)
 }
 
-/** Of messages in the log, with their offsets. */
+/** Returns the values of the messages in the log, with their offsets. */
 const storedIn = (node: Replying): Array<[offset: number, value: string]> =>
   node.batches().filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ base, bytes }) =>
     valuesOf(bytes).map(([delta, value]): [number, string] => [base + delta, value])

@@ -261,7 +261,7 @@ t.test('a group that changed and is not written to gives its old batches up all 
   const said = cluster.leader!.replica.state.configurations.offset
   await cluster.run(5000)
   t.ok(cluster.live.every(({ log }) => log.snapshotOffset > said), 'who is in the group is on the disk soon')
-  // What the batches say of their time is long ago.
+  // The batches' timestamps are far in the past.
   await cluster.run(150_000)
   for (const { log } of cluster.live) {
     t.ok(

@@ -1,4 +1,4 @@
-/** What a partition derives from its log: it must come to the same whichever way the log went. */
+/** The state that a partition derives from its log must be the same, however the log reached its content. */
 import t from 'tap'
 import fc from '../../properties.ts'
 import { LogStarts } from '../../../src/actors/partition/log-starts.ts'

@@ -1,4 +1,4 @@
-/** What stands in for a partition with a damaged log answers whatever is asked, in words that the asker understands. */
+/** A quarantined partition rejects every request with the kind of reply that the requester expects. */
 import t from 'tap'
 import { QuarantinedPartition } from '../../../src/actors/partition/quarantined.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'

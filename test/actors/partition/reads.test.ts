@@ -1,4 +1,4 @@
-/** What a replica says of its log to who knows more than it does: nothing that is wrong. */
+/** A replica never gives a wrong reply to a client that is ahead of it. */
 import t from 'tap'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'

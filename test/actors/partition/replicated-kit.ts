@@ -67,11 +67,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
   /** The clients of all partitions sit on another thread; and how often one was to follow them. */
   wantsMove = false
   moves = 0
-  /** Producers whose transactions were aborted because nobody knew their outcome. */
+  /** The producers whose transactions were aborted because no coordinator knew their outcome. */
   lost: number[] = []
   /** Messages that were left out. */
   repeated = 0
-  /** Leaders that began to refuse new transactions. */
+  /** The number of times that a leader began to reject new transactions. */
   rejections = 0
   readonly wheels = new Map<MemberId, TimingWheelActor>()
   joinCapacity = new JoinCapacity(1 << 20)
@@ -168,7 +168,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
     return correlation
   }
 
-  /** What a request was answered with; undefined: nothing yet. */
+  /** Returns the reply to a request, or undefined if there is none yet. */
   respond (node: Replying, correlation: number): any {
     const replies = node.replies.filter(reply => reply.correlation === correlation)
     if (replies.length > 1) throw new Error('answered twice')
@@ -205,7 +205,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
     node.tell({ kind: 'store', batch })
   }
 
-  /** Appends at the leader and waits until it is answered, and all have it. */
+  /** Appends at the leader, and waits until the batches are acknowledged and on all replicas. */
   async fill (batches: number, records = 1, bytes = 20): Promise<void> {
     const leader = await this.elected()
     for (let i = 0; i < batches; i++) {

@@ -1,4 +1,4 @@
-/** A partition with replicas on three brokers: when it answers, what it shows, and what it refuses. */
+/** Tests a partition with replicas on three brokers: when it acknowledges, what it serves, and what it rejects. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
@@ -19,7 +19,7 @@ async function setUp (
   return { cluster, leader: cluster.leader!, one: one!, other: other! }
 }
 
-/** Nobody hears of these. */
+/** Isolates these nodes from the others. */
 function cutOff (cluster: PartitionCluster, ...nodes: Replying[]): void {
   for (const { member } of nodes) cluster.links.apart.add(member)
 }
@@ -731,7 +731,7 @@ t.test('a consumer that waits gets what is committed as soon as the leader has i
 t.test('what a majority has no room for is refused before long, and not stored again with each try', async t => {
   const { cluster, leader, one, other } = await setUp()
   for (const { disk } of [one, other]) disk.capacity = 0
-  // Some room was taken ahead.
+  // Some disk space was preallocated.
   const large = 'x'.repeat(200_000)
   const waits = cluster.produce(leader, [large])
   await cluster.run(40_000)
@@ -841,7 +841,7 @@ t.test('a voter whose log was removed does not help to elect who lacks what was 
   await one.loseLog()
   for (const node of [one, other]) node.start()
   await cluster.run(5000)
-  // The answer must not depend on how often it starts before it learns.
+  // The reply must not depend on how often the broker restarts before it catches up.
   one.crash(true)
   one.start()
   await cluster.run(180_000)

@@ -34,12 +34,12 @@ export class TransactionCluster extends PartitionCluster {
     return this.ask(node, { kind: 'append', acks, records: batch, transaction: { id, adds } })
   }
 
-  /** What its coordinators were asked. */
+  /** Returns the requests that the node sent to coordinators. */
   requests (node: Replying): AskLeader[] {
     return node.told.filter((message): message is AskLeader => message.kind === 'ask-leader')
   }
 
-  /** The coordinator answers the newest question. */
+  /** Makes the coordinator reply to the newest request. */
   join (node: Replying, number: number, more: Partial<TransactionJoined> = {}): void {
     const { correlation } = this.requests(node).at(-1)!
     node.tell(
@@ -54,7 +54,7 @@ export class TransactionCluster extends PartitionCluster {
     )
   }
 
-  /** All coordinators answer who were asked for an outcome; those that are not in `known` have never heard of the transaction. */
+  /** Makes all coordinators reply to their outcome requests. Those not in `known` do not know the transaction. */
   tellOutcome (node: Replying, known: Readonly<Record<number, Partial<OutcomeKnown>>> = {}): void {
     const requested = this.requests(node).filter(({ body }) => body.kind === 'find-outcome').slice(
       -transactionsTopic.partitions
@@ -74,7 +74,7 @@ export class TransactionCluster extends PartitionCluster {
     }
   }
 
-  /** @returns the correlation of a question with one marker */
+  /** @returns the correlation of a request with one marker */
   mark (node: Replying, number: number, { producerId = 7, epoch = 0, isCommit = true } = {}): number {
     return this.ask(node, {
       kind: 'write-markers',

@@ -1,4 +1,4 @@
-/** Markers go to all participants until each has said that it has them; those that do not answer hold up nobody else. */
+/** Markers are sent until every participant has confirmed them. A participant that does not reply delays no other. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'

@@ -1,4 +1,4 @@
-/** Who comes after whom: each row of the table in `identities.ts`, and used-up epochs. */
+/** Tests the succession of identities: each row of the table in `identities.ts`, and exhausted epochs. */
 import t from 'tap'
 import {
   end,

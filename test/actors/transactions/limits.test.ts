@@ -1,4 +1,4 @@
-/** What a coordinator takes at most, how ids are forgotten, and what operators and participants are told. */
+/** Tests a coordinator's limits, the expiry of ids, and its replies to operators and participants. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'

@@ -6,7 +6,7 @@ import { parts, TransactionKit } from './transaction-kit.ts'
 
 const { NONE } = ErrorCode
 
-/** Asks at a coordinator that is deposed before it can answer. */
+/** Sends a request to a coordinator that is deposed before it can reply. */
 function lose (kit: TransactionKit, kept: number, send: () => number): void {
   kit.commits = false
   const correlation = send()

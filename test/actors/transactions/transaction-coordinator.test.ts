@@ -1,4 +1,4 @@
-/** Requests of producers: in their order, repeated, late, and while others of the same id are under way. */
+/** Tests producers' requests: in order, repeated, late, and while others of the same id are in flight. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'

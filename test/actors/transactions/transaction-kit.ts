@@ -1,6 +1,6 @@
 /**
- * A coordinator of transactions on one thread with virtual time. Its entries go through a log that commits them when the test says so; what it
- * asks participants and the controller is answered as the test says.
+ * A transaction coordinator on one thread with virtual time. The test controls when its entries are committed, and how
+ * participants and the controller reply.
  */
 import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
 import {
@@ -31,7 +31,7 @@ type Fields<M> = M extends TransactionRequest ? Omit<M, 'replyTo' | 'correlation
 type ReplyOf<K extends TransactionReply['kind']> = Extract<TransactionReply, { kind: K }>
 export type Coordinators = Partial<Pick<TransactionCoordinatorOptions, 'config' | 'limits'>>
 
-/** A question to a participant that is not answered yet. */
+/** A request to a participant that has no reply yet. */
 export interface MarkerRequest {
   readonly correlation: number
   readonly to: string
@@ -44,14 +44,14 @@ export class TransactionKit {
   now = 1000
   /** False: nothing is committed until {@link commitAll}. */
   commits = true
-  /** What participants answer at once; undefined: the test does. */
+  /** Produces the participants' immediate replies. If it is undefined, the test replies itself. */
   participant: ((to: string, markers: readonly TransactionMarker[]) => Omit<Reply, 'correlation'>) | undefined = written
   /** False: the controller is away. */
   hasController = true
   nextProducerId = 100
   readonly replies = new Map<number, TransactionReply>()
   readonly timers = new Map<number, { dueMs: number, message: Message }>()
-  /** Questions to participants without an answer, in order. */
+  /** The requests to participants that have no reply yet, in order. */
   requests: MarkerRequest[] = []
   /** All markers that were sent, as `topic-partition number commit|abort producerId/epoch`. */
   readonly sent: string[] = []
@@ -138,7 +138,7 @@ export class TransactionKit {
     else this.#replies.push({ ...this.participant(to, markers), correlation })
   }
 
-  /** Answers that are on their way arrive, what was decided is committed, and the turn ends: until nothing more happens. */
+  /** Delivers replies, commits entries and ends the turn, until nothing more happens. */
   #goOn (): void {
     for (let left = 100_000; left > 0; left--) {
       const reply = this.#replies.shift()
@@ -175,12 +175,12 @@ export class TransactionKit {
     return !this.replies.has(correlation)
   }
 
-  /** The request went to a coordinator that could not answer it. */
+  /** Returns whether the request was redirected, because its coordinator could not serve it. */
   isSentOn (correlation: number): boolean {
     return (this.replies.get(correlation)?.kind as string) === 'undeliverable'
   }
 
-  /** Answers a question to a participant. */
+  /** Replies to a request that was sent to a participant. */
   reply ({ correlation, markers }: MarkerRequest, reply: Omit<Reply, 'correlation'> = written('', markers)): void {
     this.requests = this.requests.filter(request => request.correlation !== correlation)
     this.#replies.push({ ...reply, correlation })

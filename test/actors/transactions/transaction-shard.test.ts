@@ -1,4 +1,7 @@
-/** The transactions of a partition that three brokers hold: whoever leads it coordinates them, and brings those to an end that its predecessor has decided. */
+/**
+ * Tests the transactions of a partition on three brokers. Its leader coordinates them, and completes those that its
+ * predecessor decided.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Message } from '../../../src/base/effect.ts'
@@ -22,7 +25,7 @@ type State = LogEntries<TransactionEntry, TransactionTable>
 const othersId = 6 as ActorId
 
 class Shard {
-  /** Markers that participants got, with who sent them. */
+  /** The markers that participants received, each with its sender. */
   readonly markers: string[] = []
   /** Participants are reached. */
   reaches = true
@@ -87,7 +90,7 @@ class Shard {
     return replies[0]
   }
 
-  /** Asks whoever leads until one of them answers, as clients do. */
+  /** Retries a request at the current leader until it gets a reply, as clients do. */
   async call (message: object): Promise<any> {
     for (let i = 0; i < 100; i++) {
       const node = await this.cluster.elected()

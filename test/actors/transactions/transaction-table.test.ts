@@ -1,4 +1,4 @@
-/** What the entries of the log come to, on every replica alike. */
+/** Tests the state that the log's entries produce, which is the same on every replica. */
 import t from 'tap'
 import type { Identity, TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
@@ -87,7 +87,7 @@ t.test('an entry that comes twice, or late, changes nothing', t => {
   for (let end = 1; end <= history.length; end++) {
     const table = tableOf(history.slice(0, end))
     const before = encode(table.snapshot())
-    // An identity is named by who decides at the time: only the last one can come again.
+    // The coordinator chooses each identity when it writes the entry, so only the last entry can be repeated.
     for (const entry of history.slice(0, end)) {
       if (entry.kind !== 'producer' || entry === history[end - 1]) table.apply(entry)
     }
