@@ -1,9 +1,12 @@
 /**
- * What aborted transactions left in a closed segment, beside it: readers of committed messages load it as they load the index.
+ * Stores the aborted transactions of a closed segment in a file next to it. Readers of committed messages load the file
+ * on demand, like the index.
  *
- * `<base>.aborted`, a checked file: of each range that touches the segment producer id f64 | first offset f64 | marker f64, by first offset.
+ * `<base>.aborted` is a checked file. It lists each range that overlaps the segment, ordered by first offset: producer
+ * id f64 | first offset f64 | marker f64.
  *
- * One that is missing or damaged is made up for by its reader, from the batches. Only the log's owner writes them.
+ * If the file is missing or damaged, the reader rebuilds the ranges from the batches. Only the log's owner writes these
+ * files.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { baseOffsetOf, batchBytesOf, isTransactional, producerIdOf } from '../record/record-batch.ts'
@@ -18,10 +21,10 @@ import { offsetOfName, type Segment, segmentPath } from './segment.ts'
 const formatVersion = 1
 const rangeBytes = 24
 
-/** For the file of a closed segment. */
+/** The content of a closed segment's `.aborted` file. */
 export interface SegmentAborted {
   readonly segment: Segment
-  /** All that touch it, by first offset. */
+  /** All ranges that overlap the segment, ordered by first offset. */
   readonly ranges: readonly AbortedRange[]
 }
 
@@ -36,19 +39,22 @@ export async function writeAborted (disk: Disk, directory: string, { segment, ra
   await writeChecked(disk, segmentPath(directory, segment.base, 'aborted'), formatVersion, bytes)
 }
 
-/** @throws on failing I/O */
+/** @throws if I/O fails */
 export async function readAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const bytes = await readChecked(disk, segmentPath(directory, base, 'aborted'), formatVersion)
-  // None is written for a segment without ranges.
+  // A segment without ranges gets no file, so an empty file is damaged too.
   if (bytes === undefined || bytes.length === 0) return await findAborted(disk, directory, base)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   return AbortedRanges.from(Array.from({ length: bytes.length / 8 }, (_, index) => view.getFloat64(index * 8)))
 }
 
-/** Reads the segment, and what is behind it until each transaction that is open at its end has its marker. */
+/**
+ * Rebuilds a segment's ranges from its batches. Reads on into later segments until every transaction that is open at
+ * the segment's end has its marker.
+ */
 async function findAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const ranges = new AbortedRanges()
-  /** By producer, where its transaction begins. */
+  /** The first offset of each producer's open transaction. */
   const open = new Map<number, number>()
   const bases = (await disk.list(directory)).map(name => offsetOfName(name, 'log')).filter(other => other !== undefined)
   for (const segment of [base, ...bases.filter(other => other > base)]) {

@@ -1,6 +1,6 @@
 /**
- * What aborted transactions left in a log. Readers of committed messages get none of it: some clients fail at an abort marker, or take
- * messages of one transaction for those of another.
+ * The offsets that an aborted transaction covers in a log. Readers of committed messages receive neither its batches
+ * nor its marker, because some clients fail on an abort marker or attribute messages to the wrong transaction.
  *
  * ```
  *  producer 7   [ batch |       | batch |       | abort ]
@@ -12,27 +12,31 @@ import { baseOffsetOf, isTransactional, producerIdOf } from '../record/record-ba
 
 export interface AbortedRange {
   readonly producerId: number
-  /** Offset of the transaction's first batch; of the marker where nothing was written. */
+  /** The offset of the transaction's first batch, or of its marker if it wrote no batch. */
   readonly first: number
-  /** Offset of the marker that aborted it: all of this producer up to here belongs to the transaction. */
+  /** The offset of the abort marker. All batches of this producer from `first` to here belong to the transaction. */
   readonly marker: number
 }
 
 export const noneAborted: readonly AbortedRange[] = []
 
-/** Tells batches of aborted transactions from others, for who reads a log from some offset on. */
+/** Identifies the batches of aborted transactions during a sequential read of the log. */
 export class AbortedBatches {
   readonly #ranges: readonly AbortedRange[]
   #next = 0
-  /** By producer, of its newest transaction that has begun by now. */
+  /**
+   * For each producer, the marker offset of its newest aborted transaction that starts at or before the current batch.
+   */
   readonly #markers = new Map<number, number>()
 
-  /** @param ranges  by their first offset */
+  /** @param ranges  ordered by first offset */
   constructor (ranges: readonly AbortedRange[]) {
     this.#ranges = ranges
   }
 
-  /** Whether the batch at `at` is of an aborted transaction, or the marker that aborted one. Each batch must lie at or behind the last one. */
+  /**
+   * Whether the batch at `at` belongs to an aborted transaction or is its marker. Batches must be passed in log order.
+   */
   has (bytes: Uint8Array, at: number): boolean {
     if (!isTransactional(bytes, at)) return false
     const offset = baseOffsetOf(bytes, at)

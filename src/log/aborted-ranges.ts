@@ -1,15 +1,17 @@
 /**
- * Aborted ranges, found by what they touch: each read of committed messages asks for those of some offsets, among up to 100,000.
+ * An index of aborted ranges. Each read of committed messages looks up the ranges that overlap its offsets, among up to
+ * 100,000.
  *
  * ```
- *  page  [ 3–9  5–6  7–40 ]   reach 40      by first offset; reach: the highest marker in it
+ *  page  [ 3–9  5–6  7–40 ]   reach 40      ordered by first offset; reach is the page's highest marker
  *  page  [ 41–44  42–43 ]     reach 44
  * ```
- * Pages that end before what is asked for are passed over. A transaction that was open for long does not make the search for others slower.
+ * A lookup skips the pages that end before the requested offsets, so a long transaction does not slow down the search
+ * for others.
  */
 import type { AbortedRange } from './aborted-range.ts'
 
-/** Numbers of a range: producer id, first offset, marker. */
+/** A range is stored as three numbers: producer id, first offset and marker. */
 const width = 3
 const pageNumbersMax = width * 256
 
@@ -36,7 +38,7 @@ export class AbortedRanges {
     let at = numbers.length
     while (at > 0 && numbers[at - 2]! > first) at -= width
     if (numbers.length === pageNumbersMax) {
-      // Most are added at the end: full pages stay full.
+      // Most ranges are added at the end, so start a new page and leave this one full.
       if (at === numbers.length) {
         this.#pages.splice(index + 1, 0, { numbers: [producerId, first, marker], reach: marker })
         return
@@ -50,10 +52,10 @@ export class AbortedRanges {
   }
 
   /**
-   * Returns the ranges that have something between `start` and `end`, by their first offsets.
+   * Returns the ranges that overlap `[start, end)`, ordered by first offset.
    *
-   * @param end  exclusive
-   * @param max  with more of them, `end` in the answer is lower: the first one that was left out begins there. Those that begin at `start` or before are always in it
+   * @param max  limits the number of ranges. If there are more, the returned `end` is lowered to the first offset of
+   *   the first omitted range. Ranges that begin at or before `start` are always included.
    */
   touching (
     start: number,
@@ -76,7 +78,7 @@ export class AbortedRanges {
     return { ranges, end }
   }
 
-  /** Forgets the ranges that end before `offset`. */
+  /** Removes the ranges that end before `offset`. */
   forgetBefore (offset: number): void {
     this.#pages = this.#pages.flatMap(page => {
       if (page.reach < offset) return []
@@ -85,7 +87,7 @@ export class AbortedRanges {
     })
   }
 
-  /** Three numbers for each range, by first offset: producer id, first offset, marker. */
+  /** Returns producer id, first offset and marker of each range in one flat array, ordered by first offset. */
   toNumbers (): number[] {
     return this.#pages.flatMap(({ numbers }) => numbers)
   }

@@ -1,24 +1,24 @@
 /**
- * The newest bytes of one log, in blocks of the thread's pool: what is appended is copied here once, written from here in
- * groups, and then read from here until the block is needed elsewhere.
+ * Buffers the tail of one log in blocks from the thread's pool. An append is copied here once. It is written to disk
+ * from here as part of a group write, and serves reads until its block is needed elsewhere.
  *
  * ```
  *   first                 unwritten                    last
  *   [ written, readable ] [ written | not yet written ][ not yet … ]
  *                                   ^unwrittenAt
- *     a group = everything not yet written that belongs to one segment, as far as a group goes
+ *     a group = the unwritten bytes of one segment, up to the size limit of a group
  * ```
- * A small batch lies in one block, so that it can be read as one piece; a larger one is spread over as many as it needs, its
- * header whole in the first. A block belongs to one segment.
+ * A small batch lies within one block, so that it can be read in one piece. A larger batch spans as many blocks as it
+ * needs, with its whole header in the first. Each block belongs to one segment.
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isHidden, nextOffsetOf, stamp } from '../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
 
-/** Written blocks that one log keeps for reads, while nobody else needs them. */
+/** The most blocks that one log keeps for reads after writing them, as long as no other log needs them. */
 const tailBlocksMax = 16
-/** All batches of a group begin within so many bytes from its start; the last one may end behind. */
+/** All batches of a group begin within this many bytes of its start. The last batch may end beyond that. */
 export const groupBytesMax = 4 << 20
 
 export class Appender implements BlockHolder {
@@ -26,24 +26,24 @@ export class Appender implements BlockHolder {
   #first: Block | undefined
   #last: Block | undefined
   #blocks = 0
-  /** The first block with bytes not yet written, and where they begin in it. */
+  /** The first block with unwritten bytes, and their position in it. */
   #unwritten: Block | undefined
   #unwrittenAt = 0
-  /** The last block of the group being written, and how much of it belongs to the group. */
+  /** The last block of the group that is being written, and the position in it where the group ends. */
   #groupLast: Block | undefined
   #groupUsed = 0
-  /** Where the last read ended: the next one most likely begins there. */
+  /** The position where the last read ended, which is where the next one most likely begins. */
   #hintBlock: Block | undefined
   #hintAt = 0
   #hintOffset = -1
-  /** The same for what is gathered for followers, who nearly always want the same bytes one after the other. */
+  /** The position where the last {@link gather} ended. Followers nearly always read sequentially. */
   #gatherBlock: Block | undefined
   #gatherAt = 0
   #gatherOffset = -1
-  /** Where what the last read returned stands in its segment's file. */
+  /** The position in the segment's file of the bytes that the last {@link read} returned. */
   readPosition = 0
   readonly #parts: Uint8Array[] = []
-  /** Where the group that was taken ends in its file, and the offset after it; -1: it takes everything there is. */
+  /** The file position and the offset after the current group. The offset is -1 if the group reaches the log end. */
   groupEndPosition = 0
   groupEndOffset = -1
 
@@ -55,22 +55,25 @@ export class Appender implements BlockHolder {
     return this.#unwritten !== undefined
   }
 
-  /** A group was taken, and it is not said yet how that ended. */
+  /** Whether a group was taken for writing and its outcome has not been reported yet. */
   get groupTaken (): boolean {
     return this.#groupLast !== undefined
   }
 
-  /** Base of the segment that the next group belongs to. */
+  /** The base offset of the segment that the next group belongs to. */
   get unwrittenSegmentBase (): number {
     return this.#unwritten!.segmentBase
   }
 
-  /** Where the next group begins in its segment's file. */
+  /** The position of the next group in its segment's file. */
   get unwrittenPosition (): number {
     return this.#unwritten!.position + this.#unwrittenAt
   }
 
-  /** Copies the batch to the end, stamped with its offset and term. `position` is where it will stand in the segment's file. */
+  /**
+   * Copies the batch to the end of the buffer, and stamps it with its offset and term. `position` is its future
+   * position in the segment's file.
+   */
   append (
     batch: Uint8Array,
     segmentBase: Offset,
@@ -109,9 +112,11 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns the views to write as the next group; valid until the next call. No batch begins {@link groupBytesMax} or more behind
-   * the group's start: so a sound one that far behind a torn one is of a later group, and the torn one was acknowledged. A group
-   * ends inside a block where a batch does that is spread over several.
+   * Returns the views to write as the next group. They are valid until the next call.
+   *
+   * No batch begins {@link groupBytesMax} or more after the group's start. Recovery relies on this: a valid batch that
+   * far after a torn one belongs to a later group, so the torn one had been acknowledged. A group may end inside a
+   * block, at the end of a batch that spans blocks.
    */
   takeGroup (): Uint8Array[] {
     assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
@@ -137,7 +142,10 @@ export class Appender implements BlockHolder {
     return parts
   }
 
-  /** The group is written: its full blocks may now be taken away, the rest begins the next group. */
+  /**
+   * Completes the group write. The pool may now reclaim the fully written blocks, and the remaining bytes start the
+   * next group.
+   */
   groupDone (): void {
     const last = this.#groupLast!
     this.#groupLast = undefined
@@ -161,12 +169,12 @@ export class Appender implements BlockHolder {
     }
   }
 
-  /** The group could not be written; it stays pending. */
+  /** Abandons the group write. The group's bytes stay unwritten. */
   groupFailed (): void {
     this.#groupLast = undefined
   }
 
-  /** Forgets everything, written or not. */
+  /** Discards all buffered bytes, written or not. */
   clear (): void {
     assert(this.#groupLast === undefined, 'no group is being written')
     for (let block = this.#first; block !== undefined;) {
@@ -184,13 +192,13 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns whole batches from the one that holds `offset` up to `endOffset`, as a view that is valid until the caller's turn
-   * ends; undefined when they are not here as one piece.
+   * Returns whole batches, from the one that contains `offset` up to `endOffset`, as a view that is valid until the
+   * caller's turn ends. Returns undefined if they are not in memory in one piece.
    *
-   * @param endOffset    exclusive; the end of a batch, above `offset`
-   * @param maxBytes     at most so many, but always one whole batch
-   * @param always       also when it is less than a read of the file would give
-   * @param visibleOnly  from the first visible batch on, up to the next hidden one
+   * @param endOffset    exclusive; a batch boundary above `offset`
+   * @param maxBytes     the size limit, although at least one whole batch is returned
+   * @param always       whether to return batches even if a read of the file would return more
+   * @param visibleOnly  whether to skip leading hidden batches and stop at the next hidden one
    */
   read (
     offset: Offset,
@@ -240,11 +248,11 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Puts views of whole batches into `into`, from the one that begins at `offset` on, over as many blocks as it takes; valid
-   * until the caller's turn ends. Returns undefined when the first of them is not here.
+   * Adds views of whole batches to `into`, starting with the batch that begins at `offset` and spanning as many blocks
+   * as needed. The views are valid until the caller's turn ends. Returns undefined if the first batch is not in memory.
    *
-   * @param endOffset  exclusive; the end of a batch, above `offset`
-   * @param bytesMax   at most so many, but always one whole batch
+   * @param endOffset  exclusive; a batch boundary above `offset`
+   * @param bytesMax   the size limit, although at least one whole batch is returned
    */
   gather (
     offset: Offset,
@@ -271,7 +279,7 @@ export class Appender implements BlockHolder {
     let bytes = 0
     let end = offset
     do {
-      // A batch that did not fit behind the last one begins in the next block.
+      // A batch that did not fit after the previous one begins in the next block.
       if (at >= block!.used) {
         if (at > from) into.push(block!.bytes.subarray(from, at))
         block = block!.next!

@@ -1,6 +1,6 @@
 /**
- * Append memory of one thread: blocks of one size that are used again and again, because a page that was touched a moment
- * ago costs a fraction of a fresh one.
+ * The append buffers of one thread. Blocks have one size and are reused, because writing to a recently used page costs
+ * a fraction of touching a fresh one.
  *
  * ```
  *   free ──take──> pinned (holds bytes not yet written) ──retire──> retired (written; still serves reads of the tail)
@@ -8,40 +8,41 @@
  *    └──── give ───────┼───────────── give ────────────────────────────┘      │
  *                      └── pin (more is appended) / take by another log ──────┘
  * ```
- * A retired block is taken from its log when another one needs memory, oldest first, so an idle log costs nothing. When all
- * blocks are pinned, `take` makes an extra one rather than fail: admission keeps the pinned bytes bounded, not this pool.
+ * When a log needs memory, the pool reclaims the oldest retired block from any log, so an idle log costs nothing. If
+ * all blocks are pinned, `take` allocates an extra one instead of failing. Admission control bounds the pinned bytes;
+ * this pool does not.
  */
 import { assert } from '../base/assert.ts'
 
 export interface BlockHolder {
-  /** The pool takes the holder's oldest block away: it must forget it. */
+  /** Called when the pool reclaims the holder's oldest block. The holder must drop its references to it. */
   blockLost(block: Block): void
 }
 
 export class Block {
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** Bytes filled from the start. */
+  /** The number of bytes in use, counted from the start. */
   used = 0
-  /** Where the first batch that begins in this block begins, and its offset; -1: none does. */
+  /** The position and offset of the first batch that begins in this block; -1 if none does. */
   firstAt = -1
   firstOffset = -1
-  /** End of the last batch that lies wholly in this block, and the offset after it; -1: none does. */
+  /** The position and offset after the last batch that lies wholly in this block; -1 if none does. */
   wholeEnd = -1
   wholeEndOffset = -1
-  /** A hidden batch begins in this block. */
+  /** Whether a hidden batch begins in this block. */
   hasHidden = false
-  /** Position of `bytes[0]` in the segment's file. */
+  /** The position of `bytes[0]` in the segment's file. */
   position = 0
-  /** Base offset of the segment that the bytes belong to. */
+  /** The base offset of the segment that the bytes belong to. */
   segmentBase = -1
   holder: BlockHolder | undefined
-  /** The next younger block of the same log. */
+  /** The next newer block of the same log. */
   next: Block | undefined
-  /** Neighbours in the pool's list of retired blocks. */
+  /** The block's neighbours in the pool's list of retired blocks. */
   older: Block | undefined
   younger: Block | undefined
   retired = false
-  /** The turn in which views of it were lent last. */
+  /** The last turn in which views of this block were lent out. */
   lentIn = -1
 
   constructor (bytes: number) {
@@ -64,8 +65,8 @@ export class BlockPool {
   #retired = 0
 
   /**
-   * @param bytesMax  memory for the newest bytes of all logs of the thread: `performance.write_cache_size`
-   * @param turn      counts the thread's turns: what was lent in one is used up at its end, and must not change before
+   * @param bytesMax  the memory for the tails of all logs on the thread: `performance.write_cache_size`
+   * @param turn      returns the thread's turn number. Bytes that were lent in a turn must not change until it ends.
    */
   constructor (bytesMax: number, blockBytes = 65536, turn: () => number = () => -1) {
     this.blockBytes = blockBytes
@@ -73,12 +74,12 @@ export class BlockPool {
     this.#blocksMax = Math.max(2, Math.floor(bytesMax / blockBytes))
   }
 
-  /** Bytes of blocks that hold what is not yet written. */
+  /** The total size of the blocks that hold unwritten bytes. */
   get pinnedBytes (): number {
     return (this.#blocks - this.#free.length - this.#retired) * this.blockBytes
   }
 
-  /** All memory that the pool has, free blocks included. */
+  /** The total size of all blocks, free ones included. */
   get bytes (): number {
     return this.#blocks * this.blockBytes
   }
@@ -90,7 +91,7 @@ export class BlockPool {
       this.#blocks++
       block = new Block(this.blockBytes)
     }
-    // One made when all were pinned or lent is not kept once they are not.
+    // Shrink towards the limit if extra blocks were allocated while all blocks were pinned or lent.
     if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
     block.used = 0
     block.firstAt =
@@ -105,7 +106,7 @@ export class BlockPool {
     return block
   }
 
-  /** Takes the oldest retired block from its log, when there are as many blocks as there may be. */
+  /** Reclaims the oldest retired block from its log, if the pool has reached its limit. */
   #takeOldest (): Block | undefined {
     const block = this.#oldest
     if (block === undefined || this.#blocks < this.#blocksMax || this.#isLent(block)) return undefined
@@ -114,7 +115,7 @@ export class BlockPool {
     return block
   }
 
-  /** All bytes of the block are written: from now on it may be taken away. */
+  /** Marks a block as fully written, so that the pool may reclaim it. */
   retire (block: Block): void {
     assert(!block.retired, 'a block is retired once')
     block.retired = true
@@ -126,22 +127,22 @@ export class BlockPool {
     this.#retired++
   }
 
-  /** More bytes come into a retired block: it may no longer be taken away. */
+  /** Protects a retired block from being reclaimed, because more bytes are appended to it. */
   pin (block: Block): void {
     this.#unlink(block)
   }
 
-  /** The holder needs the block no more. */
+  /** Takes back a block that its holder no longer needs. */
   give (block: Block): void {
     if (block.retired) this.#unlink(block)
     block.holder = undefined
     block.next = undefined
-    // One that is lent is left to whoever reads it, and another made when it is needed.
+    // A lent block may still be read, so it is left to the garbage collector and replaced on demand.
     if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
     else this.#free.push(block)
   }
 
-  /** Notes that views of the block are in somebody's hands until this turn ends. */
+  /** Records that views of the block are in use until this turn ends. */
   lend (block: Block): void {
     block.lentIn = this.#turn()
   }

@@ -1,19 +1,20 @@
 /**
- * What recovery may rely on: how far the log is surely on disk, the high watermark, the start. One small file per log with two
- * slots written in turn, so that a torn write leaves the other one. It need not be synced: an older checkpoint only means that more is scanned.
+ * The checkpoint records what recovery may rely on: how far the log is on disk, the high watermark and the log start
+ * offset. Each log has one small file with two slots that are written alternately, so a torn write leaves one intact.
+ * The file need not be synced, because an older checkpoint only makes recovery scan more.
  *
- * A slot of 512 bytes, big-endian:
+ * A slot has 512 bytes, big-endian:
  * ```
- *  0 magic 'RMQc' u32 | 4 format version u32 | 8 sequence f64
- * 16 durable offset f64 | 24 its segment's base f64 | 32 that segment's size f64
- * 40 written offset f64 | 48 its segment's base f64 | 56 that segment's size f64
- * 64 high watermark f64 | 72 log start offset f64
- * 80 largest timestamp of the written segment f64 | 88 the offset that brought it f64 | 96 its index entries below `written` f64
+ *   0 magic 'RMQc' u32 | 4 format version u32 | 8 sequence f64
+ *  16 durable offset f64 | 24 its segment's base f64 | 32 that segment's size f64
+ *  40 written offset f64 | 48 its segment's base f64 | 56 that segment's size f64
+ *  64 high watermark f64 | 72 log start offset f64
+ *  80 largest timestamp of the written segment f64 | 88 its offset f64 | 96 index entries below `written` f64
  * 104 boot id hash u32 | 108 flags u32: 1 = ordered | 112 crc32c of 0..112 u32
- * 116 when the written segment began f64 | 124 crc32c of 0..124 u32
+ * 116 start time of the written segment f64 | 124 crc32c of 0..124 u32
  * ```
- * `durable` was synced. `written` was handed to the operating system: as good while that system has not been restarted.
- * The last two fields were added later: versions before 0.2 neither write nor read them.
+ * The log below `durable` was synced. The log below `written` was handed to the operating system, which is as good
+ * until the machine reboots. The last two fields were added later: versions before 0.2 neither write nor read them.
  */
 import { join } from 'node:path'
 import { crc32c } from '../base/encoding/crc32c.ts'
@@ -27,7 +28,7 @@ const slotBytes = 512
 const requiredBytes = 116
 const usedBytes = 128
 
-/** A point of the log: everything below `offset` is there; the segment that ends it held `segmentSize` bytes then. */
+/** A point in the log: an exclusive end offset, the segment in which it lies, and that segment's size at that point. */
 export interface LogPoint {
   readonly offset: Offset
   readonly segmentBase: Offset
@@ -39,13 +40,19 @@ export interface CheckpointState {
   readonly written: LogPoint
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
-  /** Each group was synced before the next was written (`always`): one of another order on disk is no torn tail. */
+  /**
+   * Whether each group was synced before the next was written (`always`). If so, a gap before a later group is damage,
+   * not a torn tail.
+   */
   readonly ordered: boolean
-  /** Of the segment that ends `written`: so that it need not be read again to know them. */
+  /** This and the next two fields describe the segment that contains `written`, so that recovery need not scan it. */
   readonly maxTimestamp: number
   readonly maxTimestampOffset: Offset
   readonly indexEntries: number
-  /** When that segment began, so that restarts do not put off its end. Undefined: an earlier version wrote this. */
+  /**
+   * The time at which that segment began, so that restarts do not postpone its roll. Undefined in checkpoints of
+   * earlier versions.
+   */
   readonly firstMs?: number | undefined
 }
 
@@ -53,7 +60,7 @@ export function checkpointPath (directory: string): string {
   return join(directory, 'checkpoint')
 }
 
-/** Tells boots of the machine apart; 0: unknown, never equal to another. */
+/** Returns a hash that identifies this boot of the machine. 0 means unknown, and never counts as the same boot. */
 export function bootHash (bootId: string | undefined): number {
   return bootId === undefined ? 0 : crc32c(new TextEncoder().encode(bootId))
 }
@@ -72,7 +79,7 @@ export class Checkpoint {
     this.#sequence = sequence
   }
 
-  /** Writes the state into the older slot. One call at a time. */
+  /** Writes the state into the older slot. Calls must not overlap. */
   async write (state: CheckpointState, sync: boolean): Promise<void> {
     const sequence = this.#sequence + 1
     const bytes = new Uint8Array(usedBytes)
@@ -146,12 +153,12 @@ function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: 
 export interface FoundCheckpoint {
   readonly state: CheckpointState
   readonly sequence: number
-  /** How far to trust the log: `written` if the machine has not been restarted since, else `durable`. */
+  /** How far the log can be trusted: `written` if the machine has not rebooted since, otherwise `durable`. */
   readonly trusted: LogPoint
   readonly sameBoot: boolean
 }
 
-/** Returns the newest sound checkpoint; undefined if there is none. */
+/** Returns the newest valid checkpoint; undefined if there is none. */
 export async function readCheckpoint (
   disk: Disk,
   directory: string,

@@ -1,4 +1,4 @@
-/** Writes a log's checkpoints and its list of terms, one after the other and in the order that recovery relies on. */
+/** Writes a log's checkpoints and its leader epoch file, one at a time and in the order that recovery relies on. */
 import type { Offset } from '../base/domain/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
 import { writeChecked } from '../disk/checked-file.ts'
@@ -11,12 +11,14 @@ export class Checkpointer {
   readonly #directory: string
   readonly #checkpoint: Checkpoint
   #epochsSaved = -1
-  /** The start never goes back, even when an older state is written late. */
+  /** The highest log start offset so far. The saved start never decreases, even if an older state is written late. */
   #logStartOffset = 0 as Offset
   #last: Promise<void> = Promise.resolve()
-  /** Set for good by {@link relax}: a log that leaves `always` is called ordered again only after it was opened anew. */
+  /**
+   * Set permanently by {@link relax}. A log that leaves `always` is marked as ordered again only after it is reopened.
+   */
   #relaxed = false
-  /** What was written last. */
+  /** The last state that was written. */
   saved: CheckpointState | undefined
 
   constructor (disk: Disk, directory: string, boot: number, sequence: number) {
@@ -26,13 +28,14 @@ export class Checkpointer {
   }
 
   /**
-   * The list of terms goes first: recovery reads no terms from what lies below the checkpoint. So it goes last where the log was cut, and
-   * the list with it: until the checkpoint on disk claims less, the longer list is needed.
+   * Saves the checkpoint and, if they changed, the leader epochs. The epochs normally go first, because recovery does
+   * not scan the batches below the checkpoint for terms. After a truncation they go last, because the longer list is
+   * needed until the checkpoint on disk has been lowered.
    */
   save (state: CheckpointState, epochs: LeaderEpochs, sync: boolean): Promise<void> {
     this.#logStartOffset = Math.max(this.#logStartOffset, state.logStartOffset) as Offset
     const { version } = epochs
-    // As of the same moment as the state: the log may be cut while an earlier checkpoint is written.
+    // Encode the epochs now, to match the state: the log may be truncated while an earlier checkpoint is being written.
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
       const write = (): Promise<void> =>
@@ -54,7 +57,7 @@ export class Checkpointer {
     return saved
   }
 
-  /** Durably notes that writes are ordered no more, whatever older state is still to be written. */
+  /** Durably records that writes are no longer ordered. Older states that are still queued cannot undo this. */
   relax (state: CheckpointState, epochs: LeaderEpochs): Promise<void> {
     this.#relaxed = true
     return this.save({ ...state, ordered: false }, epochs, true)
@@ -66,7 +69,7 @@ export class Checkpointer {
   }
 }
 
-/** Whether a checkpoint would say nothing new. */
+/** Whether two checkpoints have the same offsets, so that writing `a` is unnecessary. */
 export function sameState (a: CheckpointState, b: CheckpointState | undefined): boolean {
   return b !== undefined && a.durable.offset === b.durable.offset && a.written.offset === b.written.offset &&
     a.highWatermark === b.highWatermark && a.logStartOffset === b.logStartOffset

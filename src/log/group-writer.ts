@@ -1,7 +1,8 @@
 /**
- * Writes one group of a log at a time: everything pending of one segment, on this thread or in the pool.
+ * Performs a log's group writes, one at a time. A group is the unwritten batches of one segment, and is written on this
+ * thread or in libuv's pool.
  *
- * Its completion is one message object, used again and again: a group costs no closure.
+ * The completion message is one reused object, so a group write allocates no closure.
  */
 import type { Clock } from '../base/clock.ts'
 import type { Post } from '../base/effect.ts'
@@ -12,19 +13,19 @@ import type { LogConfig } from './log-config.ts'
 import type { LogWritten } from './log-message.ts'
 import type { Segment } from './segment.ts'
 
-/** Groups up to this size get zeros written ahead of them. */
+/** A group of up to this size preallocates zeros after itself. */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
 const zeros = new Uint8Array(1 << 20)
 /**
- * Inline writes that took longer than this are slow (or their thread was not given the processor); when they add up to so much
- * within a second, the disk is slow: writes leave the thread for a second.
+ * A write on this thread counts as slow above `slowWriteMs`, although the thread may merely have been descheduled. When
+ * slow writes exceed `slowTotalMsMax` within a second, writes move to libuv's pool for a second.
  */
 const slowWriteMs = 5
 const slowTotalMsMax = 50
 const slowWindowMs = 1000
 
-/** Told of each group that was written: its bytes, how long that took, and whether it is on disk now. For metrics. */
+/** Reports each group write for metrics: its size, its duration, and whether it was synced. */
 export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
 
 export class GroupWriter {
@@ -39,12 +40,12 @@ export class GroupWriter {
   #slowSinceMs = -Infinity
   #slowTotalMs = 0
   #inFlight = false
-  /** Set by who waits for the write in flight. */
+  /** Resolves {@link settled} when the write in flight completes. */
   #settled: (() => void) | undefined
   /** The point that the log reaches when the group is written. */
   end: LogPoint
   bytes = 0
-  /** The group is on disk when it completes, and so is all before it. */
+  /** Whether the group, and everything before it, is on disk when the write completes. */
   synced = false
 
   constructor (appender: Appender, clock: Clock, end: LogPoint, onGroup: OnGroup) {
@@ -54,7 +55,10 @@ export class GroupWriter {
     this.end = end
   }
 
-  /** Takes what is pending of `segment` and writes it; posts one 'log-written'. `sync`: when it is on disk. */
+  /**
+   * Writes the unwritten batches of `segment`, then posts one 'log-written'. With `sync`, it posts only when they are
+   * on disk.
+   */
   write (segment: Segment, sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
     this.#post = post
     const position = this.#appender.unwrittenPosition
@@ -93,7 +97,7 @@ export class GroupWriter {
     post(this.#message)
   }
 
-  /** Returns how the group ended, once: undefined is success. */
+  /** Returns and clears the error of the last write; undefined if it succeeded. */
   takeError (): unknown {
     const { error } = this.#message
     this.#message.error = undefined
@@ -109,7 +113,7 @@ export class GroupWriter {
     }
   }
 
-  /** A new segment takes the writes: its zeros begin small again. */
+  /** Resets the preallocation size for a new segment. */
   rolled (): void {
     this.#preallocateBytes = preallocateBytesMin
   }
@@ -132,8 +136,8 @@ export class GroupWriter {
   }
 
   /**
-   * A small group that goes beyond what is preallocated takes zeros along: the following ones then change no metadata of the
-   * file, which halves their sync. Each step is twice as long as the one before, up to 1 MiB.
+   * Adds zeros to a small group that extends the file. The following writes then change no file metadata, which halves
+   * their sync time. The preallocation doubles each time, up to 1 MiB.
    */
   #addZeros (segment: Segment, parts: Uint8Array[], config: LogConfig): void {
     const bytes = Math.min(this.#preallocateBytes, config.segmentBytesMax - segment.size)

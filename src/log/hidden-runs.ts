@@ -1,22 +1,23 @@
 /**
- * Where hidden batches stand near the end of a log, so that readers wait for something that they can see.
+ * Tracks the hidden batches near the end of a log, so that a fetch keeps waiting until there is a visible batch.
  *
  * ```
- *  visible | hidden | visible | hidden        a run: hidden batches, one behind the other
- *                             ^ visibleEnd    where the end of what may be read lies in a run or at its end
+ *  visible | hidden | visible | hidden        a run is a sequence of adjacent hidden batches
+ *                             ^ visibleEnd    if the readable end lies within a run or at its end
  * ```
- * Only what was appended since the log was opened is known, and of that the newest runs. All else counts as visible: a reader then gets a
- * filler at once. The other way round it would wait beside a record.
+ * Only the newest runs since the log was opened are known, and all other batches count as visible. That errs on the
+ * safe side: the reader gets a filler at once, whereas the opposite error would make it wait although a record is
+ * available.
  */
 import type { Offset } from '../base/domain/ids.ts'
 
 const runsMax = 64
 
 export class HiddenRuns {
-  /** (start, end) pairs, ascending; ends are exclusive. */
+  /** Ascending (start, end) pairs with exclusive ends. */
   readonly #runs: number[] = []
 
-  /** A hidden batch was appended. */
+  /** Records that a hidden batch was appended. */
   add (baseOffset: Offset, endOffset: Offset): void {
     const runs = this.#runs
     if (runs.at(-1) === baseOffset) runs[runs.length - 1] = endOffset
@@ -26,14 +27,17 @@ export class HiddenRuns {
     }
   }
 
-  /** The log ends here now. */
+  /** Drops the runs, or their parts, at and after `endOffset`. */
   truncate (endOffset: Offset): void {
     const runs = this.#runs
     while (runs.length > 0 && runs.at(-2)! >= endOffset) runs.length -= 2
     if (runs.length > 0 && runs.at(-1)! > endOffset) runs[runs.length - 1] = endOffset
   }
 
-  /** Returns the end of the last visible batch below `endOffset`, which is the end of a batch; `endOffset` if that is not known. */
+  /**
+   * Returns the end of the last visible batch below `endOffset`, which must be a batch boundary. Returns `endOffset` if
+   * that is not known.
+   */
   visibleEnd (endOffset: Offset): Offset {
     const runs = this.#runs
     for (let i = runs.length - 2; i >= 0 && runs[i + 1]! >= endOffset; i -= 2) {

@@ -1,15 +1,17 @@
 /**
- * The terms of a log: which leader's term each offset was written in, as the short list of (term, first offset). Both ascend.
- * Raft asks for the term of the offset just before `logStartOffset` too, so the entry that covers it is kept.
+ * Maps the offsets of a log to the terms (leader epochs) in which they were written, as a short ascending list of
+ * (term, first offset). Raft also needs the term of the offset just before `logStartOffset`, so the entry that covers
+ * it is kept.
  *
- * On disk (`leader-epochs`), rewritten when a term is added or cut: a checked file of (term u32 | start offset f64) entries.
+ * The list is stored in `leader-epochs`, a checked file of (term u32 | start offset f64) entries, which is rewritten
+ * when a term is added or removed.
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 
 export interface LeaderEpoch {
   readonly term: Term
-  /** First offset written in the term; inclusive. */
+  /** The first offset written in the term. */
   readonly start: Offset
 }
 
@@ -17,7 +19,7 @@ const entryBytes = 12
 
 export class LeaderEpochs {
   #entries: LeaderEpoch[]
-  /** Bumped by every change: the log writes the file before a checkpoint that depends on it. */
+  /** Incremented by every change, so that the log writes the file before any checkpoint that depends on it. */
   version = 0
 
   constructor (entries: readonly LeaderEpoch[] = []) {
@@ -33,7 +35,7 @@ export class LeaderEpochs {
     return this.#entries.at(-1)?.term ?? 0 as Term
   }
 
-  /** Notes that `term` begins at `start`, unless it is the present one. */
+  /** Records that `term` begins at `start`, unless it is already the newest term. */
   assign (term: Term, start: Offset): void {
     const last = this.#entries.at(-1)
     if (last !== undefined && last.term === term) return
@@ -43,16 +45,20 @@ export class LeaderEpochs {
     this.version++
   }
 
-  /** The term of the entry at `offset`; undefined before the first known term. The caller checks the log's ends. */
+  /**
+   * Returns the term of the entry at `offset`; undefined before the first known term. The caller checks the log's
+   * bounds.
+   */
   termAt (offset: Offset): Term | undefined {
     return this.#floor(offset)?.term
   }
 
   /**
-   * What OffsetForLeaderEpoch answers: the largest known term at or below `term`, and the first offset after it.
+   * Returns the result for OffsetForLeaderEpoch: the largest known term at or below `term`, and the first offset after
+   * it.
    *
-   * @param logEndOffset  end of the newest term
-   * @returns undefined when all known terms are younger (the log no longer reaches back so far)
+   * @param logEndOffset  the end of the newest term
+   * @returns undefined if all known terms are newer, because the log no longer reaches back that far
    */
   endOf (term: Term, logEndOffset: Offset): { readonly term: Term, readonly endOffset: Offset } | undefined {
     for (let i = this.#entries.length - 1; i >= 0; i--) {
@@ -63,7 +69,7 @@ export class LeaderEpochs {
     return undefined
   }
 
-  /** The log was cut: nothing at or after `end` exists any more. */
+  /** Removes the terms that begin at or after `end`, because the log was truncated there. */
   truncate (end: Offset): void {
     while (this.#entries.length > 0 && this.#entries.at(-1)!.start >= end) {
       this.#entries.pop()
@@ -72,8 +78,9 @@ export class LeaderEpochs {
   }
 
   /**
-   * Takes over what the batches from `terms[0].start` on say of themselves. Whatever else stood here of them is of a tail that was cut
-   * since. As terms only grow, an older entry of a later term is wrong too: then nothing is known of what stands before.
+   * Replaces the list from `terms[0].start` on with the terms found in the batches. Any other entries there belong to a
+   * truncated tail. Terms only grow, so an earlier entry with a higher term is wrong too, and in that case all earlier
+   * entries are discarded.
    */
   correct (terms: readonly LeaderEpoch[]): void {
     for (const { term, start } of terms) {
@@ -83,13 +90,13 @@ export class LeaderEpochs {
     }
   }
 
-  /** The log begins anew, empty, at `start`; the entry before it was of `term`. */
+  /** Resets the list for an empty log that begins at `start`. `term` is the term of the entry before `start`. */
   restart (term: Term, start: Offset): void {
     this.#entries = start === 0 ? [] : [{ term, start: start - 1 as Offset }]
     this.version++
   }
 
-  /** The log now starts at `start`: entries that end at or before `start - 1` go, the one that covers it stays. */
+  /** Removes the terms that are not needed once the log begins at `start`. The term that covers `start - 1` stays. */
   advanceStart (start: Offset): void {
     while (this.#entries.length > 1 && this.#entries[1]!.start < start) {
       this.#entries.shift()

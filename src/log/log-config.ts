@@ -1,6 +1,11 @@
-/** What can be set for one log: per broker, and per topic over it. */
+/** The settings of one log. The broker sets the defaults, and a topic can override them. */
 
-/** When an append counts as durable: synced, handed to the operating system and synced every `flushIntervalMs`, or just handed over. */
+/**
+ * Defines when an append counts as durable:
+ * - `always`: once it is synced.
+ * - `interval`: once it is handed to the operating system. The log syncs every `flushIntervalMs`.
+ * - `os`: once it is handed to the operating system, without periodic syncs.
+ */
 export type FlushMode = 'always' | 'interval' | 'os'
 
 export interface LogConfig {
@@ -10,9 +15,9 @@ export interface LogConfig {
   /** A segment older than this is closed at the next retention run. */
   readonly segmentMs: number
   readonly indexIntervalBytes: number
-  /** -1: keep for ever. */
+  /** -1 means no time limit. */
   readonly retentionMs: number
-  /** -1: keep everything. */
+  /** -1 means no size limit. */
   readonly retentionBytes: number
 }
 

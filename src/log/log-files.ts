@@ -1,6 +1,7 @@
 /**
- * What a log does to its files besides group writes: rolling, syncing, checkpoints, repair, truncation, removal. The log decides
- * when (in `receive`); everything here is slow, asynchronous, and changes only what is true of the files.
+ * A log's file operations other than group writes: rolling, syncing, checkpoints, repair, truncation and removal. The
+ * log decides when they run, inside its owner's `receive`. They are slow and asynchronous, and update only the state
+ * that describes the files.
  */
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
@@ -28,11 +29,14 @@ import {
 } from './segment-files.ts'
 import { Segment, segmentPath } from './segment.ts'
 
-/** Index entries are appended to the files when so many are new. */
+/** New index entries are appended to the files once there are this many. */
 const indexEntriesUnsavedMax = 512
 
 export interface ProducerStates {
-  /** Exclusive; must be durable, and committed: what is cut takes its snapshots along. */
+  /**
+   * The exclusive end of the entries that the state covers. It must be durable and committed, because a truncation
+   * removes the snapshots above it.
+   */
   readonly offset: Offset
   readonly bytes: Uint8Array
 }
@@ -46,36 +50,41 @@ export class LogFiles {
   readonly #rows: StateSnapshots
   readonly #keptFrom: () => number
   readonly epochs: LeaderEpochs
-  /** Oldest first; those behind `writing` have no file yet. */
+  /** All segments, oldest first. Those after `writing` have no file yet. */
   readonly segments: Segment[]
-  /** Where groups are written: the last segment whose file exists. */
+  /** The segment that group writes go to: the last one whose file exists. */
   writing: Segment
-  /** Handed to the operating system. */
+  /** The end of the data that was handed to the operating system. */
   written: LogPoint
-  /** Known to be on disk. */
+  /** The end of the data that is known to be on disk. */
   synced: LogPoint
-  /** What checkpoints say besides. */
+  /** The high watermark to record in checkpoints. */
   highWatermark: Offset
-  /** What the log's start becomes when that is durable: until then no checkpoint says so, since what is not synced may be cut. */
+  /**
+   * The requested log start offset. Checkpoints record it only once the log is synced that far, because unsynced
+   * batches may still be lost.
+   */
   startOffset: Offset
   #startSaved: Offset
-  /** The mode in force; `leaving`: another one waits for a checkpoint that says so. */
+  /**
+   * The flush mode in effect. While `leavingAlways` is set, a change of mode waits for the checkpoint that records it.
+   */
   flush: FlushMode
   leavingAlways = false
-  /** The last failure of the disk. */
+  /** The last disk error. */
   failure: unknown
-  /** The last snapshot could not be saved because the disk was full. */
+  /** Whether the last snapshot could not be saved because the disk was full. */
   snapshotLacksSpace = false
-  /** Without trust in what the operating system holds, checkpoints claim only what was synced. */
+  /** Whether unsynced data in the page cache can be trusted. If not, checkpoints claim only synced data. */
   #trustWritten = true
   /** The file whose last sync failed. */
   #suspect: DiskFile | undefined
   #syncing: Promise<void> = Promise.resolve()
-  /** Counts what takes batches back, so that a sync that began before claims nothing of them. */
+  /** Counts truncations and resets, so that a sync that began before one does not claim the removed batches. */
   #cuts = 0
-  /** Closed segments get their index files, and under `os` their sync, one after the other. */
+  /** Serializes the work on closed segments: writing their index files and, under `os`, syncing them. */
   #retiring: Promise<void> = Promise.resolve()
-  /** The segment that a roll is making, or failed to make: its file may be there. */
+  /** The segment that a roll is creating or failed to create. Its file may exist. */
   #begun: Segment | undefined
 
   constructor (
@@ -103,24 +112,24 @@ export class LogFiles {
     this.written = { offset: recovered.logEndOffset, segmentBase: this.writing.base, segmentSize: this.writing.size }
     this.synced = this.written
     this.startOffset = this.#startSaved = recovered.logStartOffset
-    // What lies below the start was committed, whatever became of the checkpoint.
+    // Everything below the log start was committed, even if the checkpoint is stale or lost.
     this.highWatermark = Math.max(
       this.startOffset,
       Math.min(recovered.checkpoint?.state.highWatermark ?? 0, recovered.logEndOffset)
     ) as Offset
   }
 
-  /** All that is written is on disk. */
+  /** Whether all written data is on disk. */
   get isSynced (): boolean {
     return this.synced.offset === this.written.offset
   }
 
-  /** A sync of the newest file has failed: it must be replaced, whatever fails after that. */
+  /** Whether a sync of the newest file has failed. The file must then be replaced, whatever kind of failure follows. */
   get isSuspect (): boolean {
     return this.#suspect !== undefined && this.#suspect === this.writing.file
   }
 
-  /** What a checkpoint would say now. */
+  /** Returns the state that a checkpoint would record now. */
   state (): CheckpointState {
     const segment = this.writing
     const index = segment.index!
@@ -139,7 +148,7 @@ export class LogFiles {
     }
   }
 
-  /** Without those before the log's start, which are kept for the log's owner alone. */
+  /** The segments without those below the log start, which are kept only for the log's owner. */
   get readableSegments (): readonly Segment[] {
     const { segments, startOffset } = this
     const first = segments.findIndex((_, index) => (segments[index + 1]?.base ?? Infinity) > startOffset)
@@ -163,26 +172,26 @@ export class LogFiles {
       if (states !== undefined) this.snapshotLacksSpace = isDiskFull(error)
       throw error
     }
-    // The state of now: a sync that failed meanwhile may have cut the log, and the list of terms with it.
+    // Take the state again, because a sync that failed meanwhile may have truncated the log and its leader epochs.
     await this.#checkpoints.save(this.state(), this.epochs, false)
   }
 
-  /** Keeps what the owner knows of pending messages: a start need not read the log for them. */
+  /** Saves the owner's table of pending messages, so that a start need not rebuild it from the log. */
   async saveRows ({ offset, bytes }: ProducerStates): Promise<void> {
     await this.#rows.save(offset, bytes)
   }
 
-  /** See {@link saveRows}; undefined: there is nothing sound. */
+  /** Returns the newest valid table from {@link saveRows}; undefined if there is none. */
   async newestRows (): Promise<ProducerStates | undefined> {
     return await this.#rows.newest()
   }
 
-  /** Makes the present state durable. */
+  /** Writes and syncs a checkpoint of the current state. */
   saveState (): Promise<void> {
     return this.#checkpoints.save(this.state(), this.epochs, true)
   }
 
-  /** Leaving `always` waits until {@link relax} is done. */
+  /** Changes the flush mode. A change away from `always` takes effect only after {@link relax} has completed. */
   changeFlush (flush: FlushMode): void {
     this.leavingAlways = this.flush === 'always' && flush !== 'always'
     if (!this.leavingAlways) this.flush = flush
@@ -194,12 +203,15 @@ export class LogFiles {
     this.flush = flush
   }
 
-  /** What is written from here on may reach the disk in any order: recovery must know before the first such write. */
+  /** Records that later writes may reach the disk in any order. Recovery must know this before the first such write. */
   relax (): Promise<void> {
     return this.#checkpoints.relax(this.state(), this.epochs)
   }
 
-  /** Puts all that is written by now onto the disk: the newest file, and those before it. A roll may come meanwhile, and a cut. */
+  /**
+   * Syncs everything written so far, in the newest file and all earlier ones. A roll or a truncation may happen
+   * meanwhile.
+   */
   async sync (): Promise<void> {
     const { written } = this
     const before = this.#retiring
@@ -211,8 +223,8 @@ export class LogFiles {
   }
 
   /**
-   * Syncs one file at a time. One that failed once is never trusted again: its pages may be marked clean, and the next sync
-   * would succeed without having written them.
+   * Syncs one file at a time. A file whose sync failed once is never trusted again: the kernel may have marked its
+   * pages clean, so the next sync would succeed without writing them.
    */
   #syncFile (file: DiskFile): Promise<void> {
     const done = this.#syncing.then(async () => {
@@ -229,17 +241,17 @@ export class LogFiles {
     return done
   }
 
-  /** The segment being written is complete: closes it and opens the next. */
+  /** Closes the segment that is being written, and opens the next one. */
   async roll (): Promise<void> {
     const from = this.writing
     const to = this.segments[this.segments.indexOf(from) + 1]!
     const waits = this.flush !== 'os'
-    // Cutting it off counts as a write.
+    // Read the modification time first, because truncating the preallocated zeros changes it.
     from.writtenMs = (await from.file!.stat()).modifiedMs
     if (from.preallocatedEnd > from.size) await from.file!.truncate(from.size)
-    // Segments before it too: they may have been closed under `os`.
+    // This also waits for the syncs of earlier segments, which may have been closed under `os`.
     if (waits) await this.sync()
-    // What an earlier close left there looks whole, and lacks what came since.
+    // A time index from an earlier clean stop looks complete, but lacks the batches appended since.
     await this.#disk.remove(segmentPath(this.directory, from.base, 'timeindex'))
     from.indexSaved = 0
     this.#begun = to
@@ -253,7 +265,10 @@ export class LogFiles {
     this.#retiring = this.#retiring.then(() => this.#retire(from, start, waits))
   }
 
-  /** Gives a closed segment its index files; under `os` it is only synced now. Never fails: what is missing is found at the next start. */
+  /**
+   * Writes the index files of a closed segment. Under `os` it also syncs the segment, which the roll did not. It never
+   * throws, because the next start detects whatever is missing.
+   */
   async #retire (segment: Segment, end: LogPoint, synced: boolean): Promise<void> {
     try {
       if (!synced) await this.#syncFile(segment.file!)
@@ -265,14 +280,17 @@ export class LogFiles {
     }
     const { file } = segment
     segment.file = undefined
-    // One that cannot be closed must not keep all later ones from being closed.
+    // A file that fails to close must not prevent later segments from being closed.
     await file?.close().catch((error: unknown) => {
       this.failure = error
     })
     if (segment.indexSaved === segment.index?.count) segment.close(segment.size)
   }
 
-  /** Writes what was aborted in closed segments beside them. It waits in line with removals, so that none is left of a segment that is gone. */
+  /**
+   * Writes the `.aborted` files of closed segments. Removals wait for this, so that no file is left behind for a
+   * deleted segment.
+   */
   async saveAborted (files: readonly SegmentAborted[]): Promise<void> {
     const saved = this.#retiring.then(async () => {
       for (const file of files) {
@@ -285,7 +303,10 @@ export class LogFiles {
     await saved
   }
 
-  /** Forgets what stands behind `end` in the newest file, in memory; the file itself is cut by one of the following. */
+  /**
+   * Truncates the in-memory state to `end`, which lies in the newest file. The file itself is truncated separately, by
+   * {@link clear} or {@link repair} for example.
+   */
   cutTo (end: LogPoint): void {
     assert(end.segmentBase === this.writing.base, 'only the newest file is cut')
     this.#cuts++
@@ -299,30 +320,36 @@ export class LogFiles {
     if (this.synced.offset > end.offset) this.synced = end
   }
 
-  /** Cuts the newest file where it was cut in memory: after a write that got only part of the way. */
+  /** Truncates the newest file to match the in-memory state, after a partial write. */
   async clear (): Promise<void> {
     await this.#removeBegun()
     await cutFile(this.writing.file!, this.writing.size, true)
   }
 
-  /** Once the segment before it takes batches again, the empty file of a failed roll would cut the log in two. */
+  /**
+   * Removes the empty file of a failed roll. Once the previous segment grows again, that file would split the log in
+   * two.
+   */
   async #removeBegun (): Promise<void> {
     if (this.#begun === undefined) return
     await removeSegments(this.#disk, this.directory, [this.#begun])
     this.#begun = undefined
   }
 
-  /** Replaces the newest file by a synced copy: pages that a failed sync touched may be marked clean and lost. */
+  /**
+   * Replaces the newest file with a synced copy, because pages that a failed sync touched may be marked clean and then
+   * lost.
+   */
   async repair (): Promise<void> {
     const segment = this.writing
     const file = segment.file!
     const path = segmentPath(this.directory, segment.base, 'log')
     await this.#removeBegun()
-    // Under `interval` one may hold what was written and is cut now.
+    // Under `interval`, a snapshot may cover batches that were written and are now truncated.
     await this.#snapshots.truncate(this.written.offset)
     await this.#rows.truncate(this.written.offset)
     await copyFile(this.#disk, file, path, segment.size)
-    // From the rename on the file is shorter than an earlier checkpoint may claim.
+    // Save the checkpoint first, because after the rename the file may be shorter than an earlier checkpoint claims.
     await this.saveState()
     await cutIndexes(this.#disk, this.directory, segment, segment.index!.count)
     await this.#disk.rename(`${path}.new`, path)
@@ -332,7 +359,7 @@ export class LogFiles {
     await openSegment(this.#disk, this.directory, segment)
   }
 
-  /** Cuts everything at and after `offset` from the files; {@link truncated} then does so in memory. */
+  /** Removes everything at and after `offset` from the files. {@link truncated} then updates the in-memory state. */
   async truncate (offset: Offset): Promise<LogPoint> {
     await this.#retiring
     const created = this.segments.slice(0, this.segments.indexOf(this.writing) + 1)
@@ -342,7 +369,7 @@ export class LogFiles {
     const end: LogPoint = { offset, segmentBase: segment.base, segmentSize: position }
     const state = this.state()
     const durable = state.durable.offset < offset ? state.durable : end
-    // First the checkpoint: it must never claim more than the files hold.
+    // Save the checkpoint first, because it must never claim more than the files hold.
     await this.#checkpoints.save({ ...state, durable, written: end, indexEntries: -1 }, this.epochs, true)
     await removeSegments(this.#disk, this.directory, created.filter(one => one.base > segment.base).toReversed())
     await this.#snapshots.truncate(offset)
@@ -363,8 +390,9 @@ export class LogFiles {
   }
 
   /**
-   * Gives up all files and begins anew, empty. A crash on the way leaves the old log or the new one, see {@link LogRestart}.
-   * @returns false: there was no room for the note, and everything is as it was
+   * Deletes all files and starts an empty log. A crash leaves either the old log or the new one; see
+   * {@link LogRestart}.
+   * @returns false if the disk was too full for the `restart` file, in which case nothing has changed
    */
   async restart (restart: LogRestart): Promise<boolean> {
     const { offset, previousTerm, states } = restart
@@ -374,7 +402,7 @@ export class LogFiles {
     } catch (error) {
       if (!isDiskFull(error)) throw error
       this.failure = error
-      // It may stand there all the same.
+      // The file may exist despite the error.
       await restartDone(this.#disk, this.directory)
       return false
     }
@@ -399,23 +427,25 @@ export class LogFiles {
     return true
   }
 
-  /** Offset of the newest snapshot of the owner's states that no cut of the log takes along; 0: there is none. */
+  /** The offset of the owner's newest committed snapshot, which no truncation can remove; 0 if there is none. */
   get snapshotOffset (): Offset {
     return this.#snapshots.offsets.findLast(offset => offset <= this.highWatermark) ?? 0 as Offset
   }
 
-  /** Offset of the oldest snapshot that is kept; 0: there is none. */
+  /** The offset of the oldest snapshot that is kept; 0 if there is none. */
   get oldestSnapshotOffset (): Offset {
     return this.#snapshots.offsets[0] ?? 0 as Offset
   }
 
   /**
-   * Makes `startOffset` durable; only then may anyone see it, because it never goes back. Returns how far that went: not beyond what
-   * is synced, or a loss of power or a cut could leave a log that ends before it starts.
+   * Makes `startOffset` durable. Clients may see it only afterwards, because the log start must never decrease.
+   * @returns the saved start. It never exceeds the synced offset, or a power loss or truncation could leave a log that
+   *   ends before it starts.
    */
   async saveStart (): Promise<Offset> {
     const wanted = this.startOffset
-    // Not beside a write that syncs: of two syncs the system may tell only one that bytes are lost.
+    // Sync only if needed, never alongside a synchronous write: the kernel may report lost data to only one of two
+    // concurrent syncs.
     if (this.#trustWritten && this.synced.offset < wanted && !this.isSynced) await this.sync()
     const { offset } = this.#trustWritten ? this.synced : this.written
     const start = Math.max(this.#startSaved, Math.min(wanted, this.startOffset, offset)) as Offset
@@ -424,7 +454,10 @@ export class LogFiles {
     return start
   }
 
-  /** Takes the segments that lie wholly below `offset` out of the log, but for those that its owner needs; their files are {@link remove}d later. */
+  /**
+   * Detaches the segments that lie wholly below `offset`, except those that the owner still needs. {@link remove}
+   * deletes their files later.
+   */
   takeBelow (offset: Offset): Segment[] {
     const end = Math.min(offset, this.#keptFrom())
     let count = 0
@@ -437,7 +470,7 @@ export class LogFiles {
   async remove (segments: readonly Segment[]): Promise<void> {
     await this.#retiring
     await removeSegments(this.#disk, this.directory, segments)
-    // A start cannot use them: the entries that followed them are gone.
+    // A start cannot use these snapshots, because the entries that followed them are gone.
     await this.#rows.removeBelow(this.segments[0]!.base)
   }
 
@@ -446,10 +479,10 @@ export class LogFiles {
   }
 
   /**
-   * Gives the files back, when no group is being written and no work is under way.
+   * Closes the files. No group write or other job may be in flight.
    *
-   * @param sound   everything written is known, so that the next start need not scan
-   * @param states  the owner's producer states as of everything written
+   * @param sound   whether the state of all writes is known, so that the next start need not scan
+   * @param states  the owner's producer states as of the written end
    */
   async close (sound: boolean, states: Uint8Array | undefined): Promise<void> {
     await this.#retiring
@@ -462,13 +495,13 @@ export class LogFiles {
         this.#startSaved = this.startOffset
       }
       if (segment.index!.count > segment.indexSaved) await saveIndexes(this.#disk, this.directory, segment)
-      // Two are kept: one that may be cut must not push out the last one that cannot.
+      // Only two snapshots are kept, so an uncommitted one must not displace the last committed one.
       const lastsLong = this.written.offset <= this.highWatermark ||
         (this.#snapshots.offsets.at(-1) ?? 0) <= this.highWatermark
       if (states !== undefined && lastsLong) await this.#snapshots.save(this.written.offset, states)
       await this.saveState()
     }
-    // A truncation that failed may have opened an older one again.
+    // A failed truncation may have reopened an older segment.
     for (const one of this.segments) await one.file?.close()
     await this.#checkpoints.close()
   }

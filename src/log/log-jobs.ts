@@ -1,4 +1,4 @@
-/** The slow work of a log that is under way: at most one of each kind, started as an effect, ended by a message. */
+/** Tracks a log's background jobs, at most one of each kind. A job starts as an effect and completes with a message. */
 import type { EffectSink, Post } from '../base/effect.ts'
 import { exclusiveJobs, type JobName, type LogJobDone } from './log-message.ts'
 
@@ -11,29 +11,32 @@ export class LogJobs {
     return this.#inFlight.size > 0
   }
 
-  /** From when it is started until its message is handled. */
+  /** Whether the job has been started and its completion has not been handled yet. */
   has (job: JobName): boolean {
     return this.#inFlight.has(job)
   }
 
-  /** Hands the work out as an effect. `onError`: what the message carries instead of the result if it fails. */
+  /** Schedules the job as an effect. If the job fails, its completion carries `onError` instead of the result. */
   start (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
     this.#inFlight.set(job, Promise.resolve())
     out.effect({ run: post => this.run(job, post, work, onError) })
   }
 
-  /** Starts the work inside an effect. */
+  /** Starts the job from within a running effect. */
   run (job: JobName, post: Post, work: Work, onError?: unknown): void {
     const done = (error: unknown, value: unknown): void => post<LogJobDone>({ kind: 'log-job-done', job, error, value })
     this.#inFlight.set(job, work().then(value => done(undefined, value), error => done(error, onError)))
   }
 
-  /** Its message is being handled. */
+  /** Marks the job as ended when its completion is handled. */
   ended (job: JobName): void {
     this.#inFlight.delete(job)
   }
 
-  /** Resolves when all work has ended, or all but the exclusive, which asks this before it touches the files. */
+  /**
+   * Resolves when all jobs have finished, or with 'others' all non-exclusive jobs. An exclusive job waits for those
+   * before it touches the files.
+   */
   async settled (which: 'all' | 'others'): Promise<void> {
     await Promise.all(
       [...this.#inFlight].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work)

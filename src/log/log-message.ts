@@ -1,25 +1,28 @@
-/** What a log tells its owner, and the completions by which its own work comes back to it. */
+/** The events that a log reports to its owner, and the completion messages of its own I/O. */
 import type { Message } from '../base/effect.ts'
 
-/** Why nothing may be appended now: tell writers, they may try again. */
+/** The reason why the log rejects appends at the moment. The owner returns an error to writers, which may retry. */
 export type LogRejection = 'full' | 'sync-failed' | 'truncating' | 'broken' | 'closed'
 
-/** What a completion meant for the log's owner. */
+/** The effect of a completion, as the log's owner sees it. */
 export type LogEvent =
   'none' |
-  /** `durableEndOffset` moved. */
+  /** `durableEndOffset` advanced. */
   'durable' |
-  /** A new segment takes writes: a good moment for a producer snapshot. */
+  /** The log rolled to a new segment, which is a good moment for a producer snapshot. */
   'rolled' |
-  /** Batches that were never durable are gone: `logEndOffset` fell, appends are refused (see `refusal`), their writers must be told. Also instead of 'truncated'. */
+  /**
+   * A disk failure removed the batches that were not safely written. `logEndOffset` fell, appends are rejected (see
+   * `rejection`), and the owner must fail the writers of those batches. This can also arrive instead of 'truncated'.
+   */
   'cut' |
   /** Appends are accepted again. */
   'ready' |
-  /** The log cannot help itself (`failure` says why): close it and open it anew, or quarantine it. */
+  /** The log cannot repair itself, and `failure` says why. The owner must close and reopen it, or quarantine it. */
   'broken' |
-  /** `logStartOffset` moved and is durable. */
+  /** `logStartOffset` advanced and is durable. */
   'start-moved' |
-  /** The truncation, or the restart, that was asked for is done. */
+  /** The requested truncation or restart has completed. */
   'truncated'
 
 export interface LogMessage extends Message {
@@ -35,11 +38,11 @@ export interface LogJobDone extends LogMessage {
   readonly kind: 'log-job-done'
   readonly job: JobName
   readonly error: unknown
-  /** What the job found out; its meaning depends on the job. */
+  /** The job's result, whose type depends on the job. */
   readonly value: unknown
 }
 
-/** Work besides group writes. Those that need the files for themselves are exclusive: no group is written meanwhile. */
+/** The jobs of a log other than group writes. Some are {@link exclusiveJobs}. */
 export type JobName =
   'roll' |
   'sync-first' |
@@ -58,7 +61,7 @@ export type JobName =
   'rows' |
   'aborted'
 
-/** These need the files for themselves: no group is written meanwhile. */
+/** The jobs that need exclusive access to the files. No group is written while one runs. */
 export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
   'roll',
   'sync-first',

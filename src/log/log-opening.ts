@@ -1,4 +1,4 @@
-/** From a folder to files that a log can be built on: recovery, what it left to be synced, and the replay. */
+/** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
 import type { Clock } from '../base/clock.ts'
 import type { BlockPool } from './block-pool.ts'
 import { bootHash } from './checkpoint.ts'
@@ -16,23 +16,26 @@ import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from './segment-files.ts'
 
 export interface LogOptions {
-  /** The log's own folder; made if it is missing. */
+  /** The log's folder, which is created if it is missing. */
   readonly directory: string
   readonly disk: Disk
   readonly pool: BlockPool
   readonly clock: Clock
   readonly config: LogConfig
-  /** Names this boot of the machine; without it, what was not synced is scanned at every start. */
+  /** Identifies this boot of the machine. Without it, unsynced data is scanned at every start. */
   readonly bootId?: string
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
-  /** The owner needs what stands from this offset on, though nobody reads it any more: these files stay. Asked whenever files could go. */
+  /**
+   * Returns the offset from which the owner needs the files, even below the log start. Called whenever segments could
+   * be deleted.
+   */
   readonly keptFrom?: () => number
-  /** Where scans of whole segments run; by default here, piece by piece. */
+  /** Runs the scans of whole segments. By default they run on this thread, in pieces. */
   readonly scan?: Scan
 }
 
-/** @throws on failing I/O; damage is not an error but an answer */
+/** @throws if I/O fails. Damage is returned as a result instead. */
 export async function openFiles (
   options: LogOptions,
   replay?: LogReplay
@@ -66,7 +69,7 @@ export async function openFiles (
     options.keptFrom
   )
   await openSegment(disk, directory, files.writing)
-  // What was written before this start may not be synced (`os`, or a kill between write and sync): from here on it is.
+  // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
   await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)
   if (checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')) await files.saveState()
   if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)

@@ -1,9 +1,10 @@
 /**
- * The note by which a log begins anew at another offset. It is written first, durably, and taken away last; whoever opens a log
- * and finds it does all of it again. So a crash leaves the old log or the new one, never less: a replica that forgot part of what
- * it had acknowledged, or who is in its group, could help to elect a leader that must not be one.
+ * The intent file that makes a log reset atomic. It is written durably first and removed last, and a start that finds
+ * it repeats the whole reset. A crash therefore leaves either the old log or the new one. Anything less would be
+ * unsafe: a replica that forgot acknowledged entries or its group's members could help to elect a leader that lacks
+ * committed entries.
  *
- * `restart`, a checked file: offset f64 | term of the entry before it u32 | the owner's states …
+ * `restart` is a checked file: offset f64 | term of the entry before it u32 | the owner's states …
  */
 import { join } from 'node:path'
 import type { Offset, Term } from '../base/domain/ids.ts'
@@ -20,15 +21,15 @@ const formatVersion = 1
 const fixedBytes = 12
 
 export interface LogRestart {
-  /** Where the log begins. Everything below is committed elsewhere. */
+  /** The new start of the log. All entries below it are committed on other replicas. */
   readonly offset: Offset
-  /** Of the entry before `offset`. */
+  /** The term of the entry before `offset`. */
   readonly previousTerm: Term
-  /** The owner's, as of `offset`. */
+  /** The owner's states as of `offset`. */
   readonly states: Uint8Array
 }
 
-/** Of the note's file. */
+/** The name of the intent file. */
 export const restartName = 'restart'
 
 function restartPath (directory: string): string {
@@ -48,7 +49,7 @@ export async function noteRestart (
   await writeChecked(disk, restartPath(directory), formatVersion, bytes)
 }
 
-/** What an earlier run began; undefined: nothing. */
+/** Returns the reset that an earlier run began; undefined if there is none. */
 async function notedRestart (disk: Disk, directory: string): Promise<LogRestart | undefined> {
   const bytes = await readChecked(disk, restartPath(directory), formatVersion)
   if (bytes === undefined) return undefined
@@ -60,13 +61,15 @@ async function notedRestart (disk: Disk, directory: string): Promise<LogRestart 
   }
 }
 
-/** The log stands as it was noted: from here on it may take batches. */
+/** Durably removes the intent file. The log may accept appends only after this. */
 export async function restartDone (disk: Disk, directory: string): Promise<void> {
   await disk.remove(restartPath(directory))
   await disk.syncFolder(directory)
 }
 
-/** Removes the files of all segments, those that a failed roll left too, and what says where in them pending messages are. */
+/**
+ * Removes the files of all segments, including any left by a failed roll, and the `.rows` files that point into them.
+ */
 export async function removeAllSegments (disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
     if (['log', 'index', 'timeindex', 'aborted', 'rows'].some(ending => offsetOfName(name, ending) !== undefined)) {
@@ -76,7 +79,7 @@ export async function removeAllSegments (disk: Disk, directory: string): Promise
   await disk.syncFolder(directory)
 }
 
-/** Ends what an earlier run began, before anything of the log is looked at. */
+/** Completes a reset that an earlier run began. It must run before anything else reads the log's files. */
 export async function finishRestart (disk: Disk, directory: string, boot: number): Promise<void> {
   const restart = await notedRestart(disk, directory)
   if (restart === undefined) return

@@ -1,6 +1,6 @@
 /**
- * Where a log starts. The start never goes back: a new one is made durable before anyone sees it, and only then do the files
- * below it go. What fails is tried again when the log is maintained.
+ * Manages the log start offset, which never decreases. A new start is made durable before clients see it, and only then
+ * are the files below it deleted. Failed steps are retried during the log's maintenance.
  */
 import type { EffectSink } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -11,31 +11,34 @@ import type { Segment } from './segment.ts'
 export class LogStart {
   readonly #files: LogFiles
   readonly #jobs: LogJobs
-  /** Segments that are no longer part of the log, and whose files still exist. */
+  /** Segments that are no longer part of the log but whose files still exist. */
   readonly #obsolete: Segment[] = []
-  /** The durable start, which all see. */
+  /** The durable log start offset, which is the one that clients see. */
   offset: Offset
 
   constructor (files: LogFiles, jobs: LogJobs, offset: Offset) {
     this.#files = files
     this.#jobs = jobs
     this.offset = offset
-    // An earlier run may not have got to it.
+    // An earlier run may have stopped before it deleted these segments.
     this.#obsolete.push(...files.takeBelow(offset))
   }
 
-  /** Something waits for {@link retry}. */
+  /** Whether any work is waiting for {@link retry}. */
   get needsRetry (): boolean {
     return this.#files.startOffset > this.offset || this.#obsolete.length > 0
   }
 
-  /** Asks for a new start. `canSave`: a checkpoint may be written now. */
+  /** Requests a new start. `canSave` says whether a checkpoint may be written now. */
   move (offset: Offset, canSave: boolean, out: EffectSink): void {
     if (offset > this.#files.startOffset) this.#files.startOffset = offset
     if (canSave && !this.#jobs.has('move-start')) this.#jobs.start('move-start', out, () => this.#files.saveStart())
   }
 
-  /** The start `offset` is durable. One that got no further waits for what is not written yet, and for {@link retry}. */
+  /**
+   * Handles a start `offset` that has become durable. If it did not advance, the request waits for unwritten batches
+   * and for {@link retry}.
+   */
   moved (offset: Offset, canSave: boolean, out: EffectSink): void {
     const isFurther = offset > this.offset
     if (isFurther) this.offset = offset
@@ -43,13 +46,13 @@ export class LogStart {
     else this.release(out)
   }
 
-  /** Removes files that the log's owner has needed until now. */
+  /** Removes the segments below the start that the log's owner no longer needs. */
   release (out: EffectSink): void {
     this.#obsolete.push(...this.#files.takeBelow(this.offset))
     this.#remove(out)
   }
 
-  /** Goes on with what is still to be done. */
+  /** Resumes saving the requested start and removing obsolete segments. */
   retry (canSave: boolean, out: EffectSink): void {
     if (this.#files.startOffset > this.offset) this.move(this.#files.startOffset, canSave, out)
     this.release(out)

@@ -1,12 +1,14 @@
 /**
- * The log of one partition, which is its Raft log too: appended to in memory, written in groups, read by plans.
+ * The log of one partition, which is also its Raft log. Batches are appended in memory, written to disk in groups, and
+ * read through plans.
  *
  * ```
  *  logStartOffset ….… durableEndOffset ….… logEndOffset
  *        [ on disk as `flush` promises ][ in memory, in flight ]
  * ```
- * One group write is under way at a time; what is appended meanwhile forms the next group. The log is itself the effect that
- * writes a group, so a group costs no closure. Nothing here waits: work leaves as effects and comes back through {@link Log.handle}.
+ * One group write is in flight at a time, and batches appended meanwhile form the next group. The log is itself the
+ * effect that writes a group, so a group write allocates no closure. The log never waits for I/O: work starts as an
+ * effect, and its completion returns through {@link Log.handle}.
  */
 import type { Effect, EffectSink, Post } from '../base/effect.ts'
 import type { Offset, Term } from '../base/domain/ids.ts'
@@ -49,15 +51,15 @@ export type OpenedLog =
   {
     readonly state: 'ready'
     readonly log: Log
-    /** It was not written under `always` all the time: a loss of power may have taken what was acknowledged. */
+    /** Whether the log had writes without a sync, so that a power loss may have removed acknowledged entries. */
     readonly relaxed: boolean
     readonly scannedBytes: number
     readonly cutBytes: number
   } |
-  /** Must not be served: see {@link LogDamage}. */
+  /** A damaged log must not be served; see {@link LogDamage}. */
   { readonly state: 'damaged', readonly damage: LogDamage }
 
-/** With less room than this a full disk counts as still full. */
+/** A full disk counts as full until it has this much free space. */
 const spaceBytesMin = 4 << 20
 
 export class Log extends ReadableLog implements Effect {
@@ -68,22 +70,25 @@ export class Log extends ReadableLog implements Effect {
   readonly #start: LogStart
   readonly #retention: Retention
   #config: LogConfig
-  /** Where appends go: the last segment. Its file may not exist yet. */
+  /** The last segment, which receives appends. Its file may not exist yet. */
   #active: Segment
   #logEndOffset: Offset
   readonly #hidden = new HiddenRuns()
   #unflushedBytes = 0
   #rejection: LogRejection | undefined
-  /** What has the newest file for itself. */
+  /** The kind of operation that has exclusive use of the newest file. */
   #busy: 'no' | 'write' | 'job' = 'no'
-  /** A sync failed while something else had the file: the cut comes when that is over. */
+  /** Set if a sync failed while the file was busy. The log discards its unsynced tail when the file is free again. */
   #cutWanted: LogRejection | undefined
   #truncateWanted: Offset | undefined
   #restartWanted: LogRestart | undefined
   #lastSyncMs = 0
-  /** Told of each batch that is appended (borrowed), and where it will stand: who follows the log this way need not read it again. */
+  /**
+   * Called with each appended batch (borrowed) and its future file position, so that the owner need not read it back
+   * from the log.
+   */
   onAppend: ((batch: Uint8Array, offset: Offset, term: Term, segment: Offset, position: number) => void) | undefined
-  /** Below here a group counts as written only when it is on disk: see {@link syncAppended}. */
+  /** A group that begins below this offset counts as written only after a sync; see {@link syncAppended}. */
   #syncedBelow = 0 as Offset
 
   private constructor (options: LogOptions, files: LogFiles, logStartOffset: Offset) {
@@ -99,9 +104,9 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Recovers the log in `options.directory`, or makes a new one.
+   * Recovers the log in `options.directory`, or creates a new one.
    *
-   * @throws on failing I/O; damage is not an error but an answer
+   * @throws if I/O fails. Damage is returned as a result instead.
    */
   static async open (options: LogOptions, replay?: LogReplay): Promise<OpenedLog> {
     const opened = await openFiles(options, replay)
@@ -121,12 +126,15 @@ export class Log extends ReadableLog implements Effect {
     return this.#start.offset
   }
 
-  /** Where it is to start as soon as that is durable. A log that is cut before that forgets what lay behind its end. */
+  /**
+   * The requested log start offset, which takes effect once it is durable. A truncation before then lowers it to the
+   * new log end.
+   */
   get wantedStartOffset (): Offset {
     return this.#files.startOffset
   }
 
-  /** The next offset; includes what is not yet written. */
+  /** The offset of the next append. Unwritten batches count too. */
   get logEndOffset (): Offset {
     return this.#logEndOffset
   }
@@ -135,27 +143,27 @@ export class Log extends ReadableLog implements Effect {
     return this.#hidden.visibleEnd(endOffset)
   }
 
-  /** Bytes appended and not yet durable. */
+  /** The number of bytes that are appended but not yet durable. */
   get unflushedBytes (): number {
     return this.#unflushedBytes
   }
 
-  /** Ask before every append. */
+  /** The reason why appends are rejected, or undefined. Check it before every append. */
   get rejection (): LogRejection | undefined {
     return this.#rejection
   }
 
-  /** Something waits that only {@link maintain} goes on with. */
+  /** Whether any work is waiting that only {@link maintain} resumes. */
   get needsMaintenance (): boolean {
     return this.#rejection !== undefined || this.#start.needsRetry
   }
 
-  /** Slow work is under way: a new segment, files that go, a checkpoint. */
+  /** Whether a background job is in flight, such as a roll, a removal or a checkpoint. */
   get isWorking (): boolean {
     return this.#jobs.areInFlight
   }
 
-  /** The last failure of the disk, for a log line. */
+  /** The last disk error, for a log line. */
   get failure (): unknown {
     return this.#files.failure
   }
@@ -164,7 +172,10 @@ export class Log extends ReadableLog implements Effect {
     return this.#config
   }
 
-  /** Takes effect at once; only leaving `always` waits for the next {@link maintain}, which first notes that durably. */
+  /**
+   * Applies new settings at once. Only a change away from `always` waits for the next {@link maintain}, which first
+   * records it durably.
+   */
   configure (config: LogConfig): void {
     this.#config = config
     this.#files.changeFlush(config.flush)
@@ -176,11 +187,11 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Copies one sound batch to the end of the log and stamps the copy with its offset and `term`. Ask `rejection` first, and
-   * `unflushedBytes` for room: memory for it is always found.
+   * Copies a valid batch to the end of the log, and stamps the copy with its offset and `term`. The caller must check
+   * `rejection` first. It must also limit `unflushedBytes`, because the log never rejects an append for lack of memory.
    *
-   * @param lastOffsetDelta  the batch's, 0 or more
-   * @param maxTimestamp     the batch's, -1 for none
+   * @param lastOffsetDelta  the batch's last offset delta, 0 or more
+   * @param maxTimestamp     the batch's largest timestamp; -1 if it has none
    * @returns the batch's base offset
    */
   append (batch: Uint8Array, term: Term, lastOffsetDelta: number, maxTimestamp: number): Offset {
@@ -197,7 +208,7 @@ export class Log extends ReadableLog implements Effect {
     if (term !== epochs.lastTerm) epochs.assign(term, base)
     this.#appender.append(batch, segment.base, segment.size, base, term, end)
     this.onAppend?.(batch, base, term, segment.base, segment.size)
-    // Nothing that only brokers write counts as a record of its time.
+    // Control batches have no timestamp for retention or for searches by time.
     segment.add(base, bytes, isControl(batch, 0) ? -1 : maxTimestamp, indexIntervalBytes)
     this.#logEndOffset = end
     if (hidden) this.#hidden.add(base, end)
@@ -206,20 +217,23 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * What is appended by now becomes durable only when it is on disk, whatever `flush` says: for the few entries that a group cannot do
-   * without. Under `os` a disk that fails the sync does not keep them from being written.
+   * Requires a sync before the batches appended so far count as durable, whatever the flush mode. This is for the few
+   * entries that a Raft group must not lose. Under `os`, a failure of that sync does not fail the write.
    */
   syncAppended (): void {
     this.#syncedBelow = this.#logEndOffset
   }
 
-  /** From here on appends go to a new segment; its file is made when the first group for it is written. */
+  /** Directs further appends to a new segment, whose file is created with its first group write. */
   #addSegment (): void {
     this.#active = new Segment(this.#logEndOffset, 0)
     this.#files.segments.push(this.#active)
   }
 
-  /** What comes from here on goes to a new segment. Its file is made with the first group for it, or now if nothing is to be written. */
+  /**
+   * Directs further appends to a new segment. Its file is created with its first group write, or now if nothing is
+   * waiting to be written.
+   */
   endSegment (out: EffectSink): void {
     if (this.#rejection !== undefined) return
     if (this.#active.size > 0) this.#addSegment()
@@ -228,24 +242,27 @@ export class Log extends ReadableLog implements Effect {
     }
   }
 
-  /** Starts writing what was appended, unless a write is under way (its completion starts the next). */
+  /** Starts a group write, unless one is in flight. In that case its completion starts the next. */
   flush (out: EffectSink): void {
     if (this.#busy !== 'no' || !this.#appender.hasUnwritten || this.#rejection !== undefined) return
     this.#busy = 'write'
     out.effect(this)
   }
 
-  /** The effect: writes everything pending of one segment as one group, or first does what must come before. */
+  /**
+   * Runs the log's effect: writes the unwritten batches of one segment as a group, or first does a roll or sync that
+   * must precede them.
+   */
   run (post: Post): void {
     const files = this.#files
     const sync = files.flush === 'always'
     if (this.#appender.unwrittenSegmentBase !== files.writing.base) this.#runJob('roll', post, () => files.roll())
-    // `flush` was changed to `always`: what was written under the old promise is synced first.
+    // The flush mode was changed to `always`, so the data written under the old mode is synced first.
     else if (sync && !files.isSynced) this.#runJob('sync-first', post, () => files.sync())
     else this.#group.write(files.writing, sync, this.#config, this.#logEndOffset, post)
   }
 
-  /** Takes a completion that this log's effects posted. It may start the next group. */
+  /** Handles a completion that one of this log's effects posted, and may start the next group write. */
   handle (message: LogMessage, out: EffectSink): LogEvent {
     if (message.kind === 'log-written') return this.#handleWritten(this.#group.takeError(), out)
     const { job, error, value } = message as LogJobDone
@@ -315,7 +332,7 @@ export class Log extends ReadableLog implements Effect {
         if (value === false) return this.#cut('full', out)
         this.#start.offset = this.#files.startOffset
         this.#wasCut()
-        // The file whose sync failed meanwhile is gone.
+        // The restart deleted any file whose sync failed meanwhile, so no repair is needed.
         this.#rejection = this.#cutWanted = undefined
         return 'truncated'
       case 'truncate':
@@ -346,7 +363,7 @@ export class Log extends ReadableLog implements Effect {
     }
   }
 
-  /** The file is free: what comes next? */
+  /** Starts the next operation now that the file is free: a restart, a truncation or a group write. */
   #next (out: EffectSink): void {
     const truncation = this.#truncateWanted
     const restart = this.#restartWanted
@@ -370,7 +387,9 @@ export class Log extends ReadableLog implements Effect {
     }
   }
 
-  /** Gives up what is not durable, and makes the file good for more. */
+  /**
+   * Handles a disk failure: discards the batches that are not safely written, and repairs the file for further appends.
+   */
   #cut (reason: LogRejection, out: EffectSink): LogEvent {
     if (this.#rejection === 'broken') return 'none'
     const files = this.#files
@@ -417,10 +436,11 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Removes everything at and after `offset`, for a follower whose leader has another history. Appends are refused until the
-   * event 'truncated'; when the disk fails meanwhile there is a 'cut' instead, after which it must be asked for again.
+   * Removes everything at and after `offset`, on a follower whose log conflicts with the leader's. Appends are rejected
+   * until the event 'truncated'. If the disk fails meanwhile, the event is 'cut' instead, and the truncation must be
+   * requested again.
    *
-   * @param offset  at or above the high watermark; between batches
+   * @param offset  a batch boundary at or above the high watermark
    */
   truncate (offset: Offset, out: EffectSink): void {
     assert(offset >= this.highWatermark && offset <= this.#logEndOffset, 'only what is not committed is truncated')
@@ -431,8 +451,9 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Gives up everything and begins anew, empty, at `restart.offset`: for a follower whose leader no longer has what it lacks.
-   * Appends are refused until the event 'truncated'; when the disk fails, or is full, before it has begun there is a 'cut' instead.
+   * Discards the whole log and starts an empty one at `restart.offset`, on a follower that needs entries which the
+   * leader no longer has. Appends are rejected until the event 'truncated'. If the disk fails or is full before the
+   * restart has begun, the event is 'cut' instead.
    */
   restart (restart: LogRestart, out: EffectSink): void {
     assert(
@@ -445,8 +466,8 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Runs what depends on time: the sync of `interval`, the look whether a full disk has room again, and what could not be done
-   * before. Call it every 100 ms or so. With `mustSync` it syncs in the background, also under `os`.
+   * Runs the periodic work: the sync of `interval`, the check whether a full disk has free space again, and retries.
+   * Call it about every 100 ms. With `mustSync` it starts a background sync, even under `os`.
    */
   maintain (nowMs: number, out: EffectSink, mustSync = false): void {
     if (this.#rejection === 'broken') return
@@ -465,59 +486,69 @@ export class Log extends ReadableLog implements Effect {
     this.#startJob('sync', out, () => files.sync())
   }
 
-  /** A checkpoint may be written: no work is under way that moves what it would claim. */
+  /** Whether a checkpoint may be written, because no job is in flight that changes what it would record. */
   get #canSave (): boolean {
     return this.#rejection !== 'broken' && !this.#jobs.has('repair') && !this.#jobs.has('truncate') &&
       !this.#jobs.has('restart')
   }
 
   /**
-   * Writes down how far the log may be trusted, if that has changed. Call it at most every second.
+   * Writes a checkpoint if its content has changed. Call it at most once a second.
    *
-   * @param states  the owner's producer states
+   * @param states  the owner's producer states, to be saved as a snapshot
    */
   checkpoint (out: EffectSink, states?: ProducerStates): void {
     if (!this.#canSave || this.#jobs.has('checkpoint') || (states === undefined && !this.#files.hasChanges)) return
     this.#startJob('checkpoint', out, () => this.#files.checkpoint(states))
   }
 
-  /** Room on its disk. */
+  /** Returns the free space on the log's disk. */
   async freeBytes (): Promise<number> {
     return await this.#files.freeBytes()
   }
 
-  /** Keeps what the owner knows of pending messages as of an offset that is committed and durable; a failure only makes the next start longer. */
+  /**
+   * Saves the owner's table of pending messages as of a committed, durable offset. A failure only makes the next start
+   * slower.
+   */
   saveRows (rows: ProducerStates, out: EffectSink): void {
     if (this.#canSave && !this.#jobs.has('rows')) this.#startJob('rows', out, () => this.#files.saveRows(rows))
   }
 
-  /** Writes what was aborted in closed segments beside them. {@link Segment.hasAborted} tells which have it; after a failure ask again. */
+  /**
+   * Writes the `.aborted` files of closed segments. {@link Segment.hasAborted} shows which were written; call again
+   * after a failure.
+   */
   saveAborted (files: readonly SegmentAborted[], out: EffectSink): void {
     if (this.#canSave && !this.#jobs.has('aborted')) {
       this.#startJob('aborted', out, () => this.#files.saveAborted(files))
     }
   }
 
-  /** As {@link saveRows}, before {@link close}. */
+  /** Like {@link saveRows}, for use just before {@link close}. */
   async saveLastRows (rows: ProducerStates): Promise<void> {
     await this.#jobs.settled('all')
     if (this.#canSave) await this.#files.saveRows(rows)
   }
 
-  /** Returns the newest {@link saveRows} that is sound; undefined: there is none. */
+  /** Returns the newest valid table from {@link saveRows}; undefined if there is none. */
   async newestRows (): Promise<ProducerStates | undefined> {
     return await this.#files.newestRows()
   }
 
-  /** Gives up everything below `offset` (at most the high watermark); whole segments below it are removed. Event 'start-moved'. */
+  /**
+   * Advances the log start to `offset`, which is at most the high watermark, and removes the whole segments below it.
+   * The event 'start-moved' follows.
+   */
   deleteBefore (offset: Offset, out: EffectSink): void {
     assert(offset <= this.highWatermark, 'only what is committed is deleted')
     this.#start.move(offset, this.#canSave, out)
   }
 
   /**
-   * Closes a segment that is too old, and removes the segments that retention gives up, below `limit`.
-   * @param hiddenBytes  behind the log's start, that readers get nothing of: they push out nothing that is for readers
+   * Rolls the active segment if it is too old, and removes the expired segments below `limit`.
+   * @param hiddenBytes  the bytes after the log start that clients cannot read. They do not count towards the size
+   *   limit, so that they displace no readable data.
    */
   applyRetention (wallMs: number, out: EffectSink, limit = Infinity, hiddenBytes = 0): void {
     this.#start.release(out)
@@ -548,10 +579,11 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Finishes what is under way, syncs, writes indexes and checkpoint, and gives files and memory back. What was appended and
-   * not flushed is dropped: nobody was told that it is there. Call it once, after the last `handle`.
+   * Waits for the work in flight, syncs, writes the indexes and the checkpoint, and releases files and memory. Batches
+   * that were appended but not flushed are dropped, as they were never acknowledged. Call it once, after the last
+   * `handle`.
    *
-   * @param snapshot  the owner's producer states, if they are those of everything that was written
+   * @param snapshot  the owner's producer states, if they cover exactly the written batches
    */
   async close (snapshot?: Uint8Array): Promise<void> {
     let sound = this.#cutWanted === undefined && (this.#rejection === undefined || this.#rejection === 'full')

@@ -1,7 +1,8 @@
 /**
- * Sparse index of one segment: (offset, position) of a batch about every `indexIntervalBytes`, ascending in both.
+ * The sparse offset index of one segment. It holds the offset and position of one batch about every
+ * `indexIntervalBytes`, in ascending order.
  *
- * On disk (`<base>.index`), big-endian, 8 bytes an entry: offset minus the segment's base u32 | position u32.
+ * The file `<base>.index` is big-endian, with 8 bytes per entry: offset minus the segment's base u32 | position u32.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
@@ -23,7 +24,7 @@ export class OffsetIndex {
     return this.#count
   }
 
-  /** 0 while there is no entry. */
+  /** The position of the last entry; 0 if there is none. */
   get lastPosition (): number {
     return this.#count === 0 ? 0 : this.positionAt(this.#count - 1)
   }
@@ -48,7 +49,10 @@ export class OffsetIndex {
     this.#count++
   }
 
-  /** Index of the last entry at or below `offset`; -1: none, begin at position 0. */
+  /**
+   * Returns the index of the last entry at or below `offset`. If there is none it returns -1, and the search begins at
+   * position 0.
+   */
   floor (offset: Offset): number {
     const relative = offset - this.base
     let low = 0
@@ -61,7 +65,7 @@ export class OffsetIndex {
     return low - 1
   }
 
-  /** Position at or before the batch that holds `offset`. */
+  /** Returns a position at or before the batch that contains `offset`. */
   floorPosition (offset: Offset): number {
     const index = this.floor(offset)
     return index < 0 ? 0 : this.positionAt(index)
@@ -77,7 +81,7 @@ export class OffsetIndex {
     this.#count = Math.min(this.#count, count)
   }
 
-  /** The entries `[from, count)` as they stand in the file. */
+  /** Encodes the entries `[from, count)` in the file's format. */
   encode (from: number): Uint8Array<ArrayBuffer> {
     const bytes = new Uint8Array((this.#count - from) * offsetEntryBytes)
     const view = new DataView(bytes.buffer)
@@ -85,7 +89,10 @@ export class OffsetIndex {
     return bytes
   }
 
-  /** Reads a file's entries up to the first that is out of order or at or after `positionEnd`: the rest is not to be trusted. */
+  /**
+   * Decodes a file's entries. It stops at the first entry that is out of order or at or after `positionEnd`, because
+   * the rest cannot be trusted.
+   */
   static decode (base: Offset, bytes: Uint8Array, positionEnd: number): OffsetIndex {
     assert(positionEnd <= segmentSpanMax, 'segment within its span')
     const index = new OffsetIndex(base)

@@ -1,23 +1,23 @@
 /**
- * Buffers for reads, lent and given back: the same memory again and again. Sizes are quarter steps between powers of two, as
- * most reads want a power of two and a little more. Beyond the bound a read gets a small buffer of its own rather than wait
- * for a lease that a slow client holds.
+ * A pool of reusable read buffers. Sizes are quarter steps between powers of two, because most reads want slightly more
+ * than a power of two. When the pool is exhausted, a read gets a small unpooled buffer instead of waiting for a lease
+ * that a slow client holds.
  */
 import { assert } from '../base/assert.ts'
 
 const classBytesMin = 16384
 const smallBytes = 16384
 
-/** Bytes lent to one reader. Whoever got it gives it back exactly once, after the last use. */
+/** Bytes that are lent to one reader, which must release them exactly once, after their last use. */
 export interface ReadLease {
-  /** Whole batches; the first holds the plan's offset. Valid until `release`. */
+  /** Whole batches, the first of which contains the plan's offset. They are valid until `release`. */
   readonly bytes: Uint8Array
   release(): void
 }
 
 export interface ReadBuffer {
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** Index of its size class; -1: not pooled, left to the garbage collector. */
+  /** The index of the buffer's size class; -1 if it is not pooled and is left to the garbage collector. */
   readonly sizeClass: number
 }
 
@@ -48,12 +48,14 @@ export class ReadBuffers {
     this.#bytesMax = bytesMax
   }
 
-  /** Pooled memory, lent or free. */
+  /** The total size of the pooled buffers, lent or free. */
   get bytes (): number {
     return this.#bytes
   }
 
-  /** Returns a buffer of at least `wanted` bytes; a smaller one if memory is short and it need not be `exactly` so much. */
+  /**
+   * Returns a buffer of at least `wanted` bytes. If memory is short and `exactly` is false, the buffer may be smaller.
+   */
   take (wanted: number, exactly: boolean): ReadBuffer {
     let power = classBytesMin
     let sizeClass = 0
@@ -81,7 +83,7 @@ export class ReadBuffers {
     list.push(buffer)
   }
 
-  /** Frees unused buffers of other sizes, largest first, until `bytes` are won. */
+  /** Drops unused buffers, largest first, until `bytes` have been freed. */
   #dropFree (bytes: number): void {
     for (let sizeClass = this.#free.length - 1; sizeClass >= 0; sizeClass--) {
       for (let free = this.#free[sizeClass]?.pop(); free !== undefined; free = this.#free[sizeClass]!.pop()) {

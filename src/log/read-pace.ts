@@ -1,15 +1,18 @@
 /**
- * Which reads a thread makes itself: those that the page cache most likely answers, which cost half of the way to libuv's pool
- * and back. A file's next read is expected to be as quick as its last. One that was made here and was slow after all sends the
- * reads of all files to the pool for a second: a disk that has become slow holds its thread up once a second at most.
+ * Decides which reads run on the calling thread: those that the page cache will probably serve, which then cost half of
+ * a round trip through libuv's pool. A file's next read is expected to be as fast as its last. If a read on this thread
+ * turns out to be slow, all reads go to the pool for a second, so a slow disk blocks the thread at most once a second.
  */
 import type { Clock } from '../base/clock.ts'
 
-/** Far above what copying a megabyte takes, far below what a disk does to those who wait for the thread. */
+/**
+ * The limit for a fast read. It is far above the time to copy a megabyte, and far below the stall that a slow disk
+ * causes.
+ */
 const quickMs = 2
 const slowWindowMs = 1000
 
-/** What is remembered of a file. */
+/** The state that is kept for each file. */
 export interface Paced {
   quick: boolean
 }
@@ -26,12 +29,15 @@ export class ReadPace {
     return this.#clock.monotonicMs()
   }
 
-  /** @param hot  the bytes were written moments ago */
+  /**
+   * Whether the read should run on this thread.
+   * @param hot  whether the bytes were written moments ago
+   */
   isHere (file: Paced, hot: boolean, nowMs: number): boolean {
     return (hot || file.quick) && nowMs >= this.#hereFromMs
   }
 
-  /** Takes note of a read that began at `startMs` and is over, whether it was made on this thread or not. */
+  /** Records a finished read that began at `startMs`. `here` says whether it ran on this thread. */
   note (file: Paced, startMs: number, here: boolean): void {
     const nowMs = this.#clock.monotonicMs()
     file.quick = nowMs - startMs <= quickMs

@@ -1,42 +1,54 @@
-/** Where the bytes for a fetch are: made by the log, read by whoever answers, on whatever thread. */
+/**
+ * Describes where the bytes for a fetch are. The log makes the plan, and the thread that sends the response executes
+ * it.
+ */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from './aborted-range.ts'
 import type { Segment } from './segment.ts'
 
 export interface ReadPlan {
   readonly segmentBase: Offset
-  /** {@link FileStat.id} of the segment's file. */
+  /** The {@link FileStat.id} of the segment's file. */
   readonly fileId: number
-  /** A batch begins here, at or before the one that holds `offset`. 0 and not `indexed`: the segment's index file knows better. */
+  /**
+   * The position of a batch at or before the one that contains `offset`. Unless `indexed` is set, it is 0, and the
+   * reader must consult the segment's index file.
+   */
   readonly position: number
   readonly indexed: boolean
-  /** {@link Segment.version}: which index file that is. */
+  /** The {@link Segment.version}, which tells the reader whether its cached index is still valid. */
   readonly version: number
-  /** Upper bound of what can be read from `position` on. */
+  /** An upper bound on the bytes that can be read from `position` on. */
   readonly bytes: number
   readonly offset: Offset
-  /** Exclusive: the reader cuts what lies above. */
+  /** The exclusive end of the read. The reader drops batches at or above it. */
   readonly endOffset: Offset
   readonly highWatermark: Offset
-  /** In the page cache as good as certain: it may be read on the reactor thread. */
+  /** Whether the bytes are almost certainly in the page cache, so that the reactor thread may read them. */
   readonly hot: boolean
-  /** For clients: hidden batches are left out. */
+  /** Whether to omit hidden batches, as reads for clients do. */
   readonly visibleOnly: boolean
   /**
-   * For readers of committed messages: what aborted transactions left between `offset` and `endOffset`, by first offset; it is left out, too.
-   * null: the file beside the segment says it, see `aborted-files.ts`.
+   * For readers of committed messages, the aborted ranges to omit between `offset` and `endOffset`, ordered by first
+   * offset. If null, the reader loads them from the segment's file; see `aborted-files.ts`.
    */
   readonly aborted: readonly AbortedRange[] | null
-  /** All of it is hidden: a filler says so, and nothing is read. The term of the last batch; undefined: there may be something to read. */
+  /**
+   * If all batches in the range are hidden, the term of the last one: the reader then returns a filler without reading.
+   * Undefined if there may be something to read.
+   */
   readonly fillerTerm: Term | undefined
-  /** The exact bytes, when they are in the log's memory: valid only inside `receive`. */
+  /** The exact bytes, if they are in the log's memory. They are valid only inside `receive`. */
   readonly memory: Uint8Array | undefined
 }
 
-/** The newest bytes of a log are in the page cache: they were written a moment ago. */
+/** This many of a log's newest bytes are assumed to be in the page cache, because they were written recently. */
 const hotBytes = 32 << 20
 
-/** Returns where `offset`, which is in the log, is to be read. `memoryPosition`: where what is in `memory` stands in its segment's file. */
+/**
+ * Returns the plan for reading from `offset`, which must be in the log. `memoryPosition` is the position of `memory` in
+ * its segment's file.
+ */
 export function planRead (
   segments: readonly Segment[],
   offset: Offset,
@@ -69,10 +81,13 @@ export function planRead (
   }
 }
 
-/** What one batch can say that it takes up. */
+/** The most offsets that one batch can span. */
 export const fillerOffsetsMax = 2 ** 31 - 1
 
-/** Returns the plan for a client where all batches from `offset` to `endOffset` are hidden. It has no bytes: nobody need hurry for it. */
+/**
+ * Returns the plan for a client when all batches from `offset` to `endOffset` are hidden. The plan has no bytes, so it
+ * does not make a waiting fetch respond early.
+ */
 export function planFiller (offset: Offset, endOffset: Offset, highWatermark: Offset, term: Term): ReadPlan {
   return {
     segmentBase: offset,

@@ -1,17 +1,20 @@
 /**
- * Bytes a second for reads that may wait, those for followers that lag far behind: all partitions of a thread share it. A read
- * begins once what the earlier ones took is paid for, in the order in which they came. So over any time no more is read than
- * the rate allows, what was saved up within {@link savedMs}, and one read besides.
+ * Limits the byte rate of reads for followers that lag far behind, with a token bucket that all partitions of a thread
+ * share. Reads start in arrival order, each once the earlier ones are paid for. Over any period, the bytes read exceed
+ * the rate by at most the burst of {@link savedMs} plus one read.
  */
 import type { Clock } from '../base/clock.ts'
 
-/** What was not read is read later only if it is not older than this. */
+/** The burst size: unused budget accumulates for at most this long. */
 const savedMs = 100
 const checkIntervalMs = 20
-/** Reads that wait. Each follower of a partition has one at a time; whoever finds no place comes again with a heartbeat. */
+/**
+ * The limit on waiting reads. Each follower of a partition has at most one, and a rejected read is retried at the next
+ * heartbeat.
+ */
 const waitingMax = 10_000
 
-/** Begins a read; `over` is to be called once, with the bytes that it came to. */
+/** Starts a read, which must call `over` once with the number of bytes that it read. */
 export type ThrottledRead = (over: (bytes: number) => void) => void
 
 interface Waiting {
@@ -22,14 +25,14 @@ interface Waiting {
 export interface ReadThrottleOptions {
   readonly bytesPerSecond: number
   readonly clock: Clock
-  /** Calls back again and again, until the returned function is called. */
+  /** Calls `callback` periodically until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
 }
 
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   readonly #bytesMax: number
-  /** Bytes that may be read now; below 0: what must be paid for first. */
+  /** The bytes that may be read now. A negative value is a debt that must be paid off first. */
   #bytes: number
   #asOfMs: number
   #waiting: Waiting[] = []
@@ -42,9 +45,9 @@ export class ReadThrottle {
   }
 
   /**
-   * Begins the read now or later.
-   * @param bytesMax  about as much as it may come to
-   * @returns false: too many wait, and this one is not made
+   * Starts the read now or later.
+   * @param bytesMax  the approximate maximum size of the read
+   * @returns false if too many reads are waiting, in which case this one is dropped
    */
   run (bytesMax: number, read: ThrottledRead): boolean {
     if (this.#waiting.length >= waitingMax) return false
@@ -54,7 +57,7 @@ export class ReadThrottle {
     return true
   }
 
-  /** What waits is never read. */
+  /** Drops the waiting reads without starting them. */
   close (): void {
     this.#waiting = []
     this.#rest()

@@ -1,4 +1,4 @@
-/** What may be asked of a log: where it begins and ends, which term wrote what, and where to read. Nothing here changes it. */
+/** The read-only side of a log: its bounds, the terms of its offsets, and read plans. */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { noneAborted } from './aborted-range.ts'
 import type { Appender } from './appender.ts'
@@ -23,27 +23,32 @@ export abstract class ReadableLog {
     this.appender = appender
   }
 
-  /** Where its files begin, between batches: at or below {@link logStartOffset}. What stands between them is given to other replicas, and to nobody else. */
+  /**
+   * The first offset in the log's files, a batch boundary at or below {@link logStartOffset}. Batches below the log
+   * start are sent to other replicas, but never to clients.
+   */
   get firstOffset (): Offset {
     return this.segments[0]!.base
   }
 
-  /** Exclusive end of what is as durable as `flush` promised when it was written. */
+  /** The exclusive end of the batches that are as durable as the flush mode required when they were written. */
   get durableEndOffset (): Offset {
     return this.files.written.offset
   }
 
-  /** Exclusive end of what is on disk for certain, whatever `flush` promises. */
+  /** The exclusive end of the batches that are certainly on disk, whatever the flush mode. */
   get syncedEndOffset (): Offset {
     return this.files.synced.offset
   }
 
-  /** As last told by {@link advanceHighWatermark}, or by the checkpoint this log was opened from. */
+  /**
+   * The high watermark from the last {@link advanceHighWatermark}, or from the checkpoint that the log was opened with.
+   */
   get highWatermark (): Offset {
     return this.files.highWatermark
   }
 
-  /** Oldest first; the last one takes the appends. */
+  /** All segments, oldest first. The last one receives appends. */
   get segments (): readonly Segment[] {
     return this.files.segments
   }
@@ -53,12 +58,12 @@ export abstract class ReadableLog {
     return this.files.readableSegments
   }
 
-  /** Exclusive: segments below take no more batches. */
+  /** The exclusive end of the closed segments, which receive no more batches. */
   get closedEnd (): Offset {
     return this.files.writing.base
   }
 
-  /** Size of all segments. */
+  /** The total size of all segments. */
   get bytes (): number {
     let bytes = 0
     for (const segment of this.segments) bytes += segment.size
@@ -74,12 +79,18 @@ export abstract class ReadableLog {
     return this.files.epochs.lastTerm
   }
 
-  /** The term of the entry at `offset`, which may also be the one just before `firstOffset`; undefined outside. */
+  /**
+   * Returns the term of the entry at `offset`, which may be the entry just before `firstOffset`; undefined outside the
+   * log.
+   */
   termAt (offset: Offset): Term | undefined {
     return offset < this.logEndOffset ? this.files.epochs.termAt(offset) : undefined
   }
 
-  /** Up to here the owner's states are on disk for good: what the log tells of them below may go. 0: none are. */
+  /**
+   * The offset of the owner's newest committed snapshot. The owner's state does not need the log below it. 0 if there
+   * is none.
+   */
   get snapshotOffset (): Offset {
     return this.files.snapshotOffset
   }
@@ -89,7 +100,7 @@ export abstract class ReadableLog {
     return this.files.snapshotLacksSpace
   }
 
-  /** The oldest that is kept: a newer one that is damaged must not be the only one. */
+  /** The offset of the oldest snapshot that is kept, which is the fallback if the newer one is damaged. */
   get oldestSnapshotOffset (): Offset {
     return this.files.oldestSnapshotOffset
   }
@@ -99,17 +110,21 @@ export abstract class ReadableLog {
     return this.files.epochs.endOf(term, this.logEndOffset)
   }
 
-  /** What {@link findTimestamp} needs to find the first record at or after `timestamp` (Infinity: the youngest) below `endOffset`. */
+  /**
+   * Returns the plan with which {@link findTimestamp} finds the first record at or after `timestamp` and below
+   * `endOffset`. Infinity finds the record with the largest timestamp.
+   */
   timestampPlan (timestamp: number, endOffset: Offset): TimestampPlan {
     return planTimestampSearch(this.directory, this.segments, timestamp, this.logStartOffset, endOffset)
   }
 
   /**
-   * Says where a client reads from `offset` on; undefined if there is nothing below `endOffset`.
+   * Returns the plan for a client's read from `offset`; undefined if there is nothing to read below `endOffset`.
    *
-   * @param maxBytes   how much the reader wants; bounds only what memory returns, by whole batches but at least one
-   * @param endOffset  exclusive; high watermark, last stable offset or log end: the end of a batch
-   * @param aborted    for who is to get none of it: see {@link ReadPlan.aborted}
+   * @param maxBytes   the size that the reader wants. It limits only bytes returned from memory, to whole batches and
+   *   at least one.
+   * @param endOffset  an exclusive batch boundary: the high watermark, the last stable offset or the log end
+   * @param aborted    the ranges to omit for a reader of committed messages; see {@link ReadPlan.aborted}
    */
   read (
     offset: Offset,
@@ -120,7 +135,7 @@ export abstract class ReadableLog {
     return offset < this.logStartOffset ? undefined : this.#plan(offset, maxBytes, endOffset, true, aborted)
   }
 
-  /** As {@link read}, from {@link firstOffset} on, and with hidden batches: for other replicas. */
+  /** Like {@link read}, but for other replicas: it includes hidden batches and may start at {@link firstOffset}. */
   readStored (offset: Offset, maxBytes: number, endOffset: Offset): ReadPlan | undefined {
     return offset < this.firstOffset ? undefined : this.#plan(offset, maxBytes, endOffset, false, noneAborted)
   }
@@ -139,7 +154,7 @@ export abstract class ReadableLog {
       return planFiller(offset, end, this.highWatermark, this.termAt(end - 1 as Offset)!)
     }
     const unwritten = offset >= this.durableEndOffset
-    // Whoever reads the file sorts out what was aborted.
+    // Only a read of the file filters out aborted batches, so memory is not used if there may be any.
     const memory = aborted === null || aborted.length > 0
       ? undefined
       : this.appender.read(offset, visibleEnd, maxBytes, unwritten, visibleOnly)
@@ -156,7 +171,7 @@ export abstract class ReadableLog {
     )
   }
 
-  /** Whole batches from the one at `offset` on, out of memory, for followers: see {@link Appender.gather}. */
+  /** Collects whole batches from memory for a follower, starting at `offset`; see {@link Appender.gather}. */
   gather (
     offset: Offset,
     endOffset: Offset,

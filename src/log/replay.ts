@@ -1,4 +1,4 @@
-/** Shows a log's owner, when it opens, what its state is made of: the newest snapshot and every batch behind it. */
+/** Replays a log to its owner when it is opened: the newest snapshot, then every batch after it. */
 import type { Offset } from '../base/domain/ids.ts'
 import { batchBytesOf } from '../record/record-batch.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -7,15 +7,22 @@ import { walkBatches } from './scan.ts'
 import { findBatch } from './segment-files.ts'
 import { segmentPath, type Segment } from './segment.ts'
 
-/** Told, while a log is opened, what its owner's producer states are made of. Bytes are valid only during the call. */
+/**
+ * The callbacks through which the owner rebuilds its state while the log is opened. Bytes are valid only during a call.
+ */
 export interface LogReplay {
-  /** Asked when the log is made: the state before any batch, kept durably from then on. What the owner would say later may be another. */
+  /**
+   * Returns the initial state when the log is created. The state is saved durably, because the owner might return a
+   * different one later.
+   */
   readonly first?: () => Uint8Array
-  /** The newest producer snapshot: state up to `offset`, exclusive. Called at most once, first. */
+  /** Receives the newest snapshot, which covers the log below `offset`. Called at most once, before any batch. */
   snapshot(bytes: Uint8Array, offset: Offset): void
-  /** Batches between that snapshot and the first one that is left are gone: what they said is known to nobody here. */
+  /**
+   * Called if batches between the snapshot and the first remaining batch were deleted, so that their effects are lost.
+   */
   readonly gap?: () => void
-  /** Each batch behind it, in order. */
+  /** Receives each batch after the snapshot, in order. */
   batch(bytes: Uint8Array, position: number): void
 }
 
@@ -29,7 +36,8 @@ export async function replayLog (
   const snapshot = await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
   if (segments[0]!.base > (snapshot?.offset ?? 0)) replay.gap?.()
-  // From where the files begin, which may be below the log's start: what stands there may tell of the group, though nobody reads it any more.
+  // Replay even the batches below the log start. Clients no longer read them, but they may hold the group's
+  // configuration.
   const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
   for (const [index, segment] of segments.entries()) {
     const next = segments[index + 1]

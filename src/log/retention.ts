@@ -1,9 +1,11 @@
 /**
- * Which segments are too old or too many: whole ones, oldest first, never the newest.
+ * Decides which segments exceed the time or size limit. Retention removes whole segments, oldest first, and never the
+ * newest.
  *
- * A segment is as old as its youngest record. That one's time is what its producer says, so it is held against when the file was written:
- * a time still to come does not keep a segment, and one that lies before the last write is believed only when the records say so too,
- * since earlier versions stored headers as they came.
+ * A segment's age is that of its newest record. Producers set that timestamp, so it is compared with the file's
+ * modification time. A timestamp in the future does not keep a segment. If the timestamp has expired but the file was
+ * written more recently, the records themselves are read, because earlier versions stored batch headers without
+ * checking them.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { EffectSink } from '../base/effect.ts'
@@ -16,27 +18,32 @@ import { loadMaxTimestamp } from './segment-files.ts'
 import { type Segment, segmentPath } from './segment.ts'
 
 export interface RetentionLimits {
-  /** -1: no limit. */
+  /** -1 means no time limit. */
   readonly retentionMs: number
-  /** -1: no limit. */
+  /** -1 means no size limit. */
   readonly retentionBytes: number
   readonly hiddenBytes: number
-  /** Nothing at or above it goes: what is not committed, or still needed to know who is in the group. */
+  /**
+   * Nothing at or above this offset is removed, because it is uncommitted or still needed for the group's
+   * configuration.
+   */
   readonly limit: Offset
 }
 
-/** What retention gives up at one look. */
+/** The data that one retention check removes. */
 export interface Expired {
   readonly segments: number
   readonly bytes: number
-  /** Offsets: records, and the few batches of the broker's own among them. */
+  /** The number of offsets, which includes the broker's few control batches as well as records. */
   readonly records: number
-  /** Of the segments, how many were too old; the others were too much. */
+  /** How many of the segments exceeded the time limit. The others exceeded the size limit. */
   readonly tooOld: number
 }
 export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
 
-/** Whether the youngest record of a closed segment is older than `oldestMs`; undefined: its records must tell. */
+/**
+ * Whether the newest record of a closed segment is older than `oldestMs`; undefined if its files must be read to tell.
+ */
 function isTooOld (
   { maxTimestamp = -1, writtenMs, timesRead }: Segment,
   oldestMs: number,
@@ -49,8 +56,8 @@ function isTooOld (
 }
 
 /**
- * Returns what of the oldest segments may go: by time when their youngest record is older than `retentionMs`, by size when what is
- * left still holds `retentionBytes`.
+ * Counts the oldest segments that may be removed. A segment expires by time if its newest record is older than
+ * `retentionMs`, and by size if the remaining segments still hold `retentionBytes`.
  */
 export function expiredSegments (
   segments: readonly Segment[],
@@ -74,14 +81,15 @@ export function expiredSegments (
   return { count, tooOld }
 }
 
-/** Whether the segment that takes writes is to be closed, so that retention can reach it. */
+/** Whether the active segment should be rolled, so that retention can remove it later. */
 export function isDue (
   active: Segment,
   { segmentMs, retentionMs, retentionBytes }: LogConfig,
   wallMs: number
 ): boolean {
   const maxTimestamp = active.maxTimestamp!
-  // Elections write to idle partitions too. Where retention would keep those batches, they must not make a file a week.
+  // Elections write control batches even to idle partitions. If retention would keep them, they must not create a new
+  // segment every week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
   const youngestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
   return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && youngestMs < wallMs - retentionMs)
@@ -89,12 +97,12 @@ export function isDue (
 
 export interface RetentionMoment {
   readonly wallMs: number
-  /** In these segments, of no concern to readers: they do not count for `retentionBytes`. */
+  /** The bytes in these segments that clients cannot read. They do not count towards `retentionBytes`. */
   readonly hiddenBytes: number
   readonly limit: Offset
 }
 
-/** Looks at one log, of whose closed segments it asks the files once. */
+/** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */
 export class Retention {
   readonly #disk: Disk
   readonly #scan: Scan
@@ -114,7 +122,10 @@ export class Retention {
     this.#jobs = jobs
   }
 
-  /** Returns the offset below which everything is expired, if anything is; or starts a job whose result is for {@link expired}. */
+  /**
+   * Returns the offset below which everything has expired, if anything has. If timestamps must be read first, it starts
+   * a job instead, whose result the log passes to {@link expired}.
+   */
   check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
     const closed = this.#closed
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
@@ -133,7 +144,7 @@ export class Retention {
     return undefined
   }
 
-  /** None, where all that was written lies below the log's start. */
+  /** The closed segments that are not below the log start. Empty if all written data lies below the start. */
   get #closed (): readonly Segment[] {
     const { readableSegments: segments, writing } = this.#files
     return segments.slice(0, Math.max(0, segments.indexOf(writing)))
@@ -168,7 +179,7 @@ export class Retention {
     const count = Math.min(expired.count, this.#closed.length)
     if (count === 0) return undefined
     const { base } = segments[count]!
-    // What was decided at an earlier look may still wait for the disk.
+    // Do not report segments again that an earlier check expired and whose new log start is not durable yet.
     if (base > startOffset) {
       const bytes = segments.slice(0, count).reduce((sum, { size }) => sum + size, 0)
       this.#onExpired(

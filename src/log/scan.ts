@@ -1,6 +1,6 @@
 /**
- * Reads a segment's file batch by batch and checks every checksum: for recovery and for the scrub. It keeps no state and takes
- * plain data in and out, so it can run on another thread.
+ * Reads a segment's file batch by batch and verifies every checksum, for recovery and for scrubbing. A scan keeps no
+ * state, and its request and result are plain data, so it can run on another thread.
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { decompress } from '../record/compression.ts'
@@ -29,45 +29,53 @@ import { readAt } from '../disk/checked-file.ts'
 export interface ScanRequest {
   /** The segment's log file. */
   readonly path: string
-  /** A batch begins here. */
+  /** The position of the first batch to scan. */
   readonly fromPosition: number
   /** The lowest base offset that the first batch may have. */
   readonly fromOffset: Offset
-  /** The end of what is looked at; exclusive. */
+  /** The exclusive end position of the scan. */
   readonly toPosition: number
-  /** Stop at the first batch at or after it; default: `toPosition`. */
+  /** The scan stops at the first batch at or after this position. The default is `toPosition`. */
   readonly stopPosition?: number
   readonly indexIntervalBytes: number
-  /** From how far behind a fault on a sound batch proves that what is missing was complete once. */
+  /**
+   * A valid batch at least this many bytes after a fault proves that the invalid bytes were once completely written.
+   */
   readonly proofDistance: number
-  /** When given, timestamps are those of the records and not of the batches' headers; a record without one, or that cannot be read, has this. */
+  /**
+   * If set, timestamps come from the records instead of the batch headers. A batch that cannot be read, or has a record
+   * without a timestamp, gets this value.
+   */
   readonly untimedMs?: number
 }
 
 export interface ScanResult {
-  /** End of the last sound batch, and the offset after it. */
+  /** The position and offset after the last valid batch. */
   readonly endPosition: number
   readonly endOffset: Offset
-  /** What stands at `endPosition`: nothing but zeros, or bytes that are no batch. */
+  /** Whether invalid bytes follow `endPosition`. Zeros up to the end of the scan are no fault. */
   readonly fault: boolean
-  /** There is a sound batch at least `proofDistance` behind the fault. */
+  /** Whether a valid batch lies at least `proofDistance` after the fault. */
   readonly batchAfterFault: boolean
-  /** (offset, position, largest timestamp so far, the offset that brought it) about every `indexIntervalBytes`, flat. */
+  /**
+   * Index entries about every `indexIntervalBytes`, as a flat array of (offset, position, largest timestamp so far,
+   * that timestamp's offset).
+   */
   readonly index: readonly number[]
-  /** Where terms begin. */
+  /** The first offset of each term in the scanned range. */
   readonly terms: readonly LeaderEpoch[]
   readonly maxTimestamp: number
   readonly maxTimestampOffset: Offset
 }
 
-/** Runs a scan somewhere; by default on the calling thread, piece by piece between other work. */
+/** Runs a scan. By default it runs on the calling thread, in pieces between other work. */
 export type Scan = (request: ScanRequest) => Promise<ScanResult>
 
 const windowBytes = 1 << 20
 const unpackedBytesMax = 64 << 20
 const maxOffsetsInSegment = 2 ** 31
 
-/** A window over a file that moves forward and grows to hold the batch that is looked at. */
+/** A sliding window over a file, which grows to hold the current batch. */
 class Window {
   readonly #read: (into: Uint8Array, position: number) => Promise<number>
   readonly #end: number
@@ -80,7 +88,10 @@ class Window {
     this.position = from
   }
 
-  /** Makes `[position, position + count)` present if the file has it; returns how many bytes from `position` on are present. */
+  /**
+   * Loads `[position, position + count)` as far as the file has it, and returns the number of bytes available from
+   * `position` on.
+   */
   async need (position: number, count: number): Promise<number> {
     const at = position - this.position
     if (at >= 0 && at + count <= this.bytes.length) return this.bytes.length - at
@@ -93,7 +104,10 @@ class Window {
   }
 }
 
-/** Scans `[fromPosition, toPosition)`. @throws on a failed read */
+/**
+ * Scans `[fromPosition, toPosition)`.
+ * @throws if a read fails
+ */
 export async function scanFile (disk: Disk, request: ScanRequest): Promise<ScanResult> {
   const file = await disk.open(request.path, 'read')
   try {
@@ -156,7 +170,7 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   }
 }
 
-/** What a batch adds to the times of its segment: nothing if it has no message. */
+/** Returns the timestamp that a batch contributes to its segment; -1 for a control batch. */
 function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefined): number {
   if (isControl(bytes, at)) return -1
   return untimedMs === undefined
@@ -177,7 +191,7 @@ function youngestRecord (batch: Uint8Array, untimedMs: number): number {
   }
 }
 
-/** Zeros written ahead end the log in peace. */
+/** Whether only zeros follow. Those are preallocated space, and mark a clean end of the log. */
 async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
   for (let position = from;;) {
     const present = await window.need(position, 1)
@@ -188,7 +202,7 @@ async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
   }
 }
 
-/** Looks at every position from `from` on for a sound batch with an offset that could follow. */
+/** Searches every position from `from` on for a valid batch whose offset could follow `offset`. */
 async function hasBatchAfter (window: Window, from: number, offset: Offset, end: number): Promise<boolean> {
   for (let position = from; position + batchHeaderBytes <= end; position++) {
     if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return false
@@ -218,9 +232,10 @@ function couldBeBatch (bytes: Uint8Array, at: number, offset: Offset, end: numbe
 }
 
 /**
- * Shows every batch of `[from, to)`, in order, without checking checksums. The bytes are valid only during the call.
+ * Calls `visit` for each batch in `[from, to)`, in order and without verifying checksums. The bytes are valid only
+ * during the call. The walk stops when `visit` returns false, or at the first bytes that are not a batch.
  *
- * @throws on a failed read; stops at the first thing that is no batch
+ * @throws if a read fails
  */
 export async function walkBatches (
   disk: Disk,

@@ -1,6 +1,6 @@
 /**
- * Reads closed segments again in small steps, so that a disk's silent damage is found before the other replicas' copies are
- * gone. The owner runs one scan per step, wherever it likes and as rarely as it likes, and brings the result back.
+ * Rereads closed segments in small steps, to detect silent disk corruption while other replicas still have good copies.
+ * The owner runs one scan per step, on any thread and at any pace, and passes the result back.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { Log } from './log.ts'
@@ -11,12 +11,12 @@ import { segmentPath } from './segment.ts'
 const stepBytes = 8 << 20
 
 export class Scrubber {
-  /** The next batch to look at; segments before it were read in this round. */
+  /** The segment, position and offset of the next batch to check. Earlier segments have been checked in this round. */
   #base = -1 as Offset
   #position = 0
   #offset = 0 as Offset
 
-  /** The next piece to scan; undefined when a round is over (the next call begins another). */
+  /** Returns the next range to scan, or undefined at the end of a round. The following call starts a new round. */
   next (log: Log): ScanRequest | undefined {
     const closed = log.segments.slice(0, -1)
     const segment = closed.find(one => one.base >= this.#base)
@@ -39,7 +39,7 @@ export class Scrubber {
     }
   }
 
-  /** Takes the result of the scan that {@link next} asked for; returns what is wrong, if anything is. */
+  /** Handles the result of the scan that {@link next} requested, and returns the damage, if any. */
   done (request: ScanRequest, result: ScanResult): LogDamage | undefined {
     const segmentBase = this.#base
     if (result.endPosition >= request.toPosition || result.fault) {

@@ -1,4 +1,7 @@
-/** The slow work on a log's files: creating, closing, cutting, copying and removing segments. Plain functions of their arguments. */
+/**
+ * Stateless functions for the slow operations on a log's files: creating, closing, truncating, copying and removing
+ * segments.
+ */
 import type { Offset } from '../base/domain/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../record/record-batch.ts'
 import type { LogPoint } from './checkpoint.ts'
@@ -11,7 +14,10 @@ import { timeEntryBytes, TimeIndex } from './time-index.ts'
 
 const copyBytes = 1 << 20
 
-/** Opens a segment's file for writing; creates it durably if it is new. After an error the file is closed, and may be there. */
+/**
+ * Opens a segment's file for writing, and creates it durably if it is new. After an error the file is closed, but may
+ * exist.
+ */
 export async function openSegment (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const isNew = segment.fileId === 0
   const file = await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
@@ -26,8 +32,9 @@ export async function openSegment (disk: Disk, directory: string, segment: Segme
 }
 
 /**
- * Puts what an unclean stop may have left unsynced onto the disk: from the durable point on. It is written again, as it is, before
- * it is synced: where a sync had failed before, the system calls its pages clean, and a sync alone would succeed without them.
+ * Syncs the data after the durable point, which an unclean stop may have left unsynced. The data is rewritten unchanged
+ * first: after an earlier failed sync the kernel considers its pages clean, so a sync alone would succeed without
+ * writing them.
  */
 export async function syncSegments (
   disk: Disk,
@@ -56,7 +63,7 @@ async function writeAgain (file: DiskFile, from: number, end: number): Promise<v
   }
 }
 
-/** Writes the whole indexes of a segment, with the entry of its largest timestamp at the end. */
+/** Writes both complete indexes of a segment. The time index ends with an extra entry for the largest timestamp. */
 export async function saveIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const { base } = segment
   const closing = new TimeIndex(base)
@@ -68,7 +75,10 @@ export async function saveIndexes (disk: Disk, directory: string, segment: Segme
   segment.indexSaved = segment.index!.count
 }
 
-/** Adds the index entries `[indexSaved, count)` to the files, not synced: a lost entry is found again by the next recovery. */
+/**
+ * Appends the index entries `[indexSaved, count)` to the files without a sync, since recovery rebuilds any that are
+ * lost.
+ */
 export async function appendIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
   const from = segment.indexSaved
   const entries = { index: segment.index!.encode(from), timeindex: segment.timeIndex!.encode(from) }
@@ -83,7 +93,7 @@ export async function appendIndexes (disk: Disk, directory: string, segment: Seg
   segment.indexSaved = count
 }
 
-/** Takes a closed segment's indexes back into memory. */
+/** Loads a closed segment's indexes into memory. */
 export async function loadIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const { base, size } = segment
   const index = OffsetIndex.decode(
@@ -100,7 +110,7 @@ export async function loadIndexes (disk: Disk, directory: string, segment: Segme
   segment.size = size
 }
 
-/** Reads the largest timestamp of a closed segment from the end of its time index; -1 when nothing is known. */
+/** Loads the largest timestamp of a closed segment from the end of its time index; -1 if the index has no entry. */
 export async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const bytes = await readWhole(disk, segmentPath(directory, segment.base, 'timeindex')) ?? new Uint8Array(0)
   const index = TimeIndex.decode(segment.base, bytes, segment.base + segmentSpanMax as Offset)
@@ -108,7 +118,10 @@ export async function loadMaxTimestamp (disk: Disk, directory: string, segment: 
   if (index.count > 0) segment.maxTimestampOffset = index.offsetAt(index.count - 1)
 }
 
-/** Returns where the batch that holds `offset` stands and begins, or the end of what is written if there is none. */
+/**
+ * Returns the position and base offset of the batch that contains `offset`, or the end of the written data if there is
+ * none.
+ */
 export async function findBatch (
   disk: Disk,
   directory: string,
@@ -136,13 +149,13 @@ export async function findBatch (
   return found
 }
 
-/** Cuts what stands behind `size` in the file. */
+/** Truncates the file to `size`. */
 export async function cutFile (file: DiskFile, size: number, sync: boolean): Promise<void> {
   await file.truncate(size)
   if (sync) await syncFile(file)
 }
 
-/** Drops the entries from `count` on: they speak of bytes that are cut, and others may come to stand there. */
+/** Drops the index entries from `count` on, because they point at truncated bytes that other batches may replace. */
 export async function cutIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
   for (const [kind, entryBytes] of [['index', offsetEntryBytes], ['timeindex', timeEntryBytes]] as const) {
     const path = segmentPath(directory, segment.base, kind)
@@ -157,7 +170,10 @@ export async function cutIndexes (disk: Disk, directory: string, segment: Segmen
   }
 }
 
-/** Makes a fresh, synced copy of a segment's first `size` bytes beside it: pages that a failed sync touched are left behind. The caller renames it. */
+/**
+ * Copies a segment's first `size` bytes into a new, synced file next to it, which leaves behind the pages that a failed
+ * sync touched. The caller renames the copy.
+ */
 export async function copyFile (disk: Disk, from: DiskFile, path: string, size: number): Promise<void> {
   const freshPath = `${path}.new`
   await disk.remove(freshPath)
@@ -177,13 +193,13 @@ export async function copyFile (disk: Disk, from: DiskFile, path: string, size: 
   }
 }
 
-/** Removes segments with their indexes, oldest first, durably. */
+/** Durably removes segments and their indexes, in the given order. */
 export async function removeSegments (disk: Disk, directory: string, segments: readonly Segment[]): Promise<void> {
   for (const segment of segments) {
     const { file } = segment
     segment.file = undefined
     await file?.close()
-    // What nobody would miss goes first: after a crash it would stay for good.
+    // Remove the `.aborted` file first. If a crash left it without its segment, nothing would ever delete it.
     for (const kind of ['aborted', 'log', 'index', 'timeindex'] as const) {
       await disk.remove(segmentPath(directory, segment.base, kind))
     }

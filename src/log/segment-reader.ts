@@ -1,14 +1,15 @@
 /**
- * Reads what a {@link ReadPlan} says, on the thread of whoever needs the bytes. One per thread: it keeps the newest used files
- * open, remembers where sequential readers left off, and lends buffers that are used again and again.
+ * Executes {@link ReadPlan}s on the thread that needs the bytes. Each thread has one reader, which keeps recently used
+ * files open, remembers where sequential reads ended, and lends out reusable buffers.
  *
  * ```
  *  plan.position                                        plan.position + plan.bytes
  *     [ batches below plan.offset | whole batches up to maxBytes and below plan.endOffset | … ]
  *                                 ^ lease.bytes                                          ^
  * ```
- * A client is not given hidden batches, nor aborted ones if it reads committed messages only: what is behind one moves down in the buffer.
- * Where it would get nothing else it gets a filler, which it skips: clients that get nothing, or an empty batch, ask for the same offset again.
+ * A client receives no hidden batches, and no aborted ones if it reads only committed messages. The batches after an
+ * omitted one are moved down in the buffer. If nothing else remains, the client gets a filler, which it skips. A client
+ * that received nothing, or an empty batch, would fetch the same offset again.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -26,18 +27,21 @@ import { fillerLease, type OpenFile, type ReadDone, Reading, slackBytes } from '
 import { segmentPath } from './segment.ts'
 
 const hintsPerFile = 8
-/** Of one call of {@link SegmentReader.readPieces}, in the pool. */
+/** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
 const piecesInFlight = 4
-/** So long a thread reads small pieces at a time; and so many it has read by then if they come from the page cache. */
+/**
+ * The length of a slice, in which the thread reads small pieces itself. A slice served by the page cache completes at
+ * least `sliceReadsMin` reads.
+ */
 const sliceMs = 3
-/** After a slice that took so long no thread reads for a while: see {@link ReadPace}. */
+/** After a slice that took this long, the thread leaves all reads to libuv's pool for a while; see {@link ReadPace}. */
 const stallMs = 100
 const sliceReadsMin = 32
 
-/** Aborted ranges of one read: where more begin, it ends. */
+/** The limit on aborted ranges in one read. The read ends where a further range begins. */
 const abortedMax = 1000
 
-/** Of a file. */
+/** A byte range of a file. */
 export interface Piece {
   readonly position: number
   readonly bytes: number
@@ -45,9 +49,12 @@ export interface Piece {
 
 export interface SegmentReaderOptions {
   readonly disk: Disk
-  /** Files kept open. */
+  /** The number of files to keep open. */
   readonly filesMax?: number
-  /** Memory for read buffers: `performance.read_cache_size`. Beyond it reads get smaller, never stuck. */
+  /**
+   * The memory for read buffers: `performance.read_cache_size`. When it is exhausted, reads get smaller but never
+   * block.
+   */
   readonly bufferBytesMax?: number
   readonly clock?: Clock
 }
@@ -80,9 +87,11 @@ export class SegmentReader {
   /**
    * Reads whole batches from the plan's offset on.
    *
-   * @param maxBytes     at most so many bytes …
-   * @param minOneBatch  … but the first batch whole, however large (otherwise nothing, if it does not fit)
-   * @param done         called exactly once; before this returns if the read is made on this thread (see {@link ReadPace}) and its file is open
+   * @param maxBytes     the size limit
+   * @param minOneBatch  whether to return the first batch even if it exceeds the limit; otherwise the read returns
+   *   nothing
+   * @param done         called exactly once. The call is synchronous if the file is open and the read runs on this
+   *   thread (see {@link ReadPace}).
    */
   read (directory: string, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
     assert(plan.memory === undefined, 'bytes in memory need no reading')
@@ -102,13 +111,13 @@ export class SegmentReader {
   }
 
   /**
-   * Reads pieces of the plan's file, however many, one behind the other into memory of their own.
-   * @param done  called exactly once, with all their bytes: 0 where nothing is, or nothing could be read
+   * Reads any number of pieces of the plan's file, and concatenates them in a new buffer.
+   * @param done  called exactly once with the buffer. Bytes that do not exist or could not be read are 0.
    */
   readPieces (directory: string, plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void {
     const bytes = new Uint8Array(pieces.reduce((sum, { bytes }) => sum + bytes, 0))
     const key = segmentPath(directory, plan.segmentBase, 'log')
-    // Where a batch begins does not matter here: no index is needed.
+    // The pieces have exact positions, so no index is needed.
     const exact = { ...plan, indexed: true }
     const open = this.#files.get(key)
     if (open !== undefined && canServe(open, exact)) this.#readPieces(this.#use(open), pieces, bytes, done)
@@ -116,8 +125,9 @@ export class SegmentReader {
   }
 
   /**
-   * What the page cache has is read here, some milliseconds' worth at a time, with a read in the pool as the pause between; what it has not, in the
-   * pool alone. How many reads a slice held tells the two apart: the time of one says little, as the thread may have waited for a processor.
+   * Reads cached pieces on this thread in slices of a few milliseconds, and yields between slices by making one read in
+   * libuv's pool. Uncached pieces are read only in the pool. The number of reads per slice tells the two cases apart.
+   * The duration of a single read says little, because the thread may have been descheduled.
    */
   #readPieces (open: OpenFile, pieces: readonly Piece[], into: Uint8Array, done: (bytes: Uint8Array) => void): void {
     let next = 0
@@ -154,7 +164,10 @@ export class SegmentReader {
     readOn()
   }
 
-  /** Copies bytes that are valid only now, such as a plan's `memory`, into a buffer that may be kept until it is released; undefined while memory is short. */
+  /**
+   * Copies borrowed bytes, such as a plan's `memory`, into a buffer that stays valid until it is released. Returns
+   * undefined if memory is short.
+   */
   copy (bytes: Uint8Array): ReadLease | undefined {
     const buffer = this.#buffers.take(bytes.length, false)
     if (buffer.bytes.length < bytes.length) return undefined
@@ -162,7 +175,10 @@ export class SegmentReader {
     return this.#buffers.lease(buffer, 0, bytes.length)
   }
 
-  /** Closes the files of a folder, each when its last read ends: its partition is gone from here. */
+  /**
+   * Closes the files of a folder whose partition was removed from this broker. Each file closes when its last read
+   * ends.
+   */
   forget (directory: string): void {
     for (const open of [...this.#files.values()]) if (open.key.startsWith(directory)) this.#evict(open)
     for (const [key, opening] of this.#opening) {
@@ -179,13 +195,16 @@ export class SegmentReader {
     this.#usesAtSweep = this.#uses
   }
 
-  /** Closes all files, when nothing new is read any more; one that is still being read, when that ends. */
+  /** Closes all files, once no new reads are started. A file that is still being read closes when that read ends. */
   async close (): Promise<void> {
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#files.values()].map(open => this.#evict(open)))
   }
 
-  /** Returns the file in use by the caller, whose read ends that: others may push it out of the cache before. */
+  /**
+   * Opens the file and marks it as in use until the caller's read ends, since other reads may evict it from the cache
+   * meanwhile.
+   */
   async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
     const present = this.#opening.get(key)
     if (present !== undefined) {
@@ -262,7 +281,10 @@ export class SegmentReader {
     return oldest!
   }
 
-  /** Takes the file out of the cache; it is closed when nobody uses it, and only once: its descriptor's number may be another file's by then. */
+  /**
+   * Evicts the file from the cache. It is closed after its last use, and only once, because its descriptor number may
+   * be reused for another file.
+   */
   async #evict (open: OpenFile): Promise<void> {
     if (open.closing) return
     this.#files.delete(open.key)
@@ -280,7 +302,10 @@ export class SegmentReader {
     if (--open.users === 0 && open.closing) open.file.close().catch(() => {})
   }
 
-  /** Where to begin: exactly, if an earlier read ended there, else by the index. */
+  /**
+   * Returns the position at which to start reading: the exact one if an earlier read ended at this offset, otherwise
+   * one from the index.
+   */
   #startOf (open: OpenFile, plan: ReadPlan): number {
     for (let i = 0; i < hintsPerFile; i++) {
       if (open.hints[i * 2] === plan.offset) return open.hints[i * 2 + 1]!
@@ -288,7 +313,7 @@ export class SegmentReader {
     return plan.indexed ? plan.position : open.index!.floorPosition(plan.offset as Offset)
   }
 
-  /** Reads from a file that is in use for this read. */
+  /** Reads from a file that has already been marked as in use for this read. */
   #readFile (open: OpenFile, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
     const position = this.#startOf(open, plan)
     const end = plan.position + plan.bytes
@@ -301,7 +326,10 @@ export class SegmentReader {
     new Reading(this, this.#buffers, this.#pace, open, whole, position, end, maxBytes, minOneBatch, done).start(wanted)
   }
 
-  /** The read is over; it ended at (nextOffset, nextPosition) if it found something. What is not committed may be cut and written anew. */
+  /**
+   * Ends a read. If it found batches, it ended at (nextOffset, nextPosition), which becomes a hint for the next read.
+   * Only committed offsets are remembered, because others may be truncated and rewritten.
+   */
   finished (open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void {
     if (nextOffset >= 0 && nextOffset <= plan.highWatermark) {
       open.hints[open.nextHint * 2] = nextOffset
@@ -312,22 +340,28 @@ export class SegmentReader {
   }
 }
 
-/** Whoever asked sees what could not be read: it stays 0. */
+/** Reads synchronously. Bytes that could not be read stay 0, which the caller detects. */
 function readNow (file: DiskFile, position: number, into: Uint8Array): void {
   try {
     file.readNow(into, position)
   } catch {
-    // As with a read in the pool.
+    // Errors are ignored, as for a read in the pool.
   }
 }
 
-/** The file is still open, is the one that the plan means, and can be searched. */
+/**
+ * Whether the file is still open, is the file that the plan refers to, and has the index and aborted ranges that the
+ * plan needs.
+ */
 function canServe (open: OpenFile, plan: ReadPlan): boolean {
   return (open.users > 0 || !open.closing) && open.fileId === plan.fileId && canSearch(open, plan) &&
     knowsAborted(open, plan)
 }
 
-/** The plan says where to begin, or the index that it means is here. A log that another thread opened anew counts versions from 1: hence the bytes. */
+/**
+ * Whether the plan has a start position, or the matching index is loaded. The size is compared as well as the version,
+ * because versions restart at 1 when another thread reopens the log.
+ */
 function canSearch (open: OpenFile, plan: ReadPlan): boolean {
   return plan.indexed ||
     (open.index !== undefined && open.indexVersion === plan.version && open.indexedBytes === plan.bytes)

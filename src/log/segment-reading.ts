@@ -1,4 +1,4 @@
-/** One read of a {@link SegmentReader}: finds the whole batches that a plan asks for in a file that is open. */
+/** One read of a {@link SegmentReader}, which finds the whole batches that a plan requests in an open file. */
 import type { DiskFile } from '../disk/disk.ts'
 import { fillerBatch } from '../record/hidden-batch.ts'
 import {
@@ -18,16 +18,21 @@ import type { ReadPlan } from './read-plan.ts'
 import type { OffsetIndex } from './offset-index.ts'
 import type { AbortedRanges } from './aborted-ranges.ts'
 
-/** Read beyond `maxBytes`, because the position may lie an index interval before the wanted batch. */
+/**
+ * The bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted batch.
+ */
 export const slackBytes = 16384
-/** More always goes to the pool: what a thread may read at a time. Most clients ask for 1 MiB of a partition; then a few headers of hidden batches may follow. */
+/**
+ * The most that the thread reads itself at a time; larger reads go to libuv's pool. Most clients request 1 MiB per
+ * partition, and a few headers of hidden batches may follow.
+ */
 const hereBytesMax = (1 << 20) + 5 * slackBytes
-/** A read that has passed over so many bytes of hidden batches ends with a filler. */
+/** A read that has skipped this many bytes of hidden batches ends with a filler. */
 const hiddenBytesMax = 4 << 20
 
 /**
- * `lease` is undefined when nothing fits: no whole batch within `maxBytes`, or nothing there.
- * `position`: where its first byte stands in the plan's file, for who reads everything.
+ * The callback of a read. `lease` is undefined if there is no batch, or none that fits within `maxBytes`. `position` is
+ * the file position of the lease's first byte, which is useful to readers that omit no batches.
  */
 export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
 
@@ -35,29 +40,35 @@ export interface OpenFile extends Paced {
   readonly key: string
   readonly fileId: number
   readonly file: DiskFile
-  /** Of a closed segment, loaded when a plan needs it; and the plan's version and bytes: with others the file was cut since, and written anew. */
+  /**
+   * The index of a closed segment, loaded on demand, with the version and size from the plan that loaded it. A plan
+   * with other values means that the file was truncated and rewritten since.
+   */
   index: OffsetIndex | undefined
   indexVersion: number
   indexedBytes: number
-  /** What was aborted in a closed segment, loaded when a plan leaves it to its file; and the plan's version. */
+  /** The aborted ranges of a closed segment, loaded when a plan refers to their file, with that plan's version. */
   aborted: AbortedRanges | undefined
   abortedVersion: number
-  /** Reads, and opens whose read comes next: the descriptor stays theirs, in the cache or out of it. */
+  /** The number of reads that use the file or are about to. The descriptor stays open for them even after eviction. */
   users: number
-  /** Counts up with each use of any file: the lowest is the one to close. */
+  /** The reader's use counter at this file's last use. The file with the lowest value is evicted first. */
   lastUse: number
-  /** Where reads ended, as (offset, position) pairs: sequential readers go on exactly there. */
+  /** The (offset, position) pairs at which recent reads ended, so that sequential readers resume exactly there. */
   readonly hints: Float64Array
   nextHint: number
   closing: boolean
 }
 
-/** The part of the {@link SegmentReader} that a read reports its end to. */
+/** The part of the {@link SegmentReader} to which a read reports its end. */
 interface Reader {
   finished(open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void
 }
 
-/** One read under way: usually one piece, more when the wanted batch lies further on or is larger than asked for. */
+/**
+ * One read in flight. It usually takes one file read, and more if the wanted batch lies further on or is larger than
+ * requested.
+ */
 export class Reading {
   readonly #reader: Reader
   readonly #buffers: ReadBuffers
@@ -72,12 +83,12 @@ export class Reading {
   #position: number
   #buffer: ReadBuffer | undefined
   #wanted = 0
-  /** Read so far, and only hidden batches were there. */
+  /** The bytes read so far that contained only hidden batches. */
   #searchedBytes = 0
   #startMs = 0
-  /** Hidden batches from the wanted offset on, before the first visible one. */
+  /** The total size of the hidden batches between the wanted offset and the first visible batch. */
   #hiddenBytes = 0
-  /** Where they end: the offset after them, and the position. */
+  /** The offset and position after those hidden batches, and the term of the last one. */
   #hiddenEndOffset = 0
   #hiddenEnd = 0
   #hiddenTerm = 0
@@ -108,7 +119,10 @@ export class Reading {
     this.#done = done
   }
 
-  /** Reads `wanted` bytes from the present position on. `exactly`: fewer would not help, so take memory beyond the bound if need be. */
+  /**
+   * Reads `wanted` bytes from the current position. `exactly` means that fewer bytes would be useless, so the buffer
+   * may exceed the memory limit.
+   */
   start (wanted: number, exactly = false): void {
     this.#buffer = this.#buffers.take(wanted, exactly)
     this.#wanted = Math.min(wanted, this.#buffer.bytes.length)
@@ -136,7 +150,7 @@ export class Reading {
     this.#handle(count)
   }
 
-  /** Finds the whole batches that were asked for among the bytes read. */
+  /** Finds the requested whole batches in the bytes that were read. */
   #handle (count: number): void {
     const { offset, endOffset } = this.#plan
     const bytes = this.#buffer!.bytes
@@ -147,7 +161,7 @@ export class Reading {
         const left = this.#end - this.#position - at
         if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
         if (this.#hiddenBytes > 0) this.#searchedBytes += count
-        // Where large hidden batches stand one behind the other their bodies need not be read.
+        // In a run of large hidden batches, read only the headers and skip the bodies.
         return this.#again(
           at,
           Math.min(at > count && this.#hiddenBytes > 0 ? slackBytes : this.#maxBytes + slackBytes, left),
@@ -172,7 +186,7 @@ export class Reading {
     }
     const start = at
     let end = at
-    /** The last batch for the client: where it is now, and where it ended. */
+    /** The start of the last returned batch after it was moved down, and its end before the move. */
     let last = at
     let lastEnd = at
     do {
@@ -193,7 +207,7 @@ export class Reading {
     this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
   }
 
-  /** The reader is not to get this batch. */
+  /** Whether the batch must be omitted, because it is hidden or aborted. */
   #isLeftOut (bytes: Uint8Array, at: number): boolean {
     return this.#plan.visibleOnly &&
       (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
@@ -213,7 +227,7 @@ export class Reading {
     this.start(wanted, exactly)
   }
 
-  /** No visible batch was found. */
+  /** Ends a read that failed or found no visible batch. */
   #finish (error: Error | undefined): void {
     if (this.#buffer !== undefined) this.#buffers.give(this.#buffer)
     const passed = error === undefined && this.#hiddenBytes > 0

@@ -1,6 +1,7 @@
 /**
- * One segment of a log: a file of batches, named by its first offset, and what is known of it in memory. The newest segment
- * keeps its sparse indexes here; a closed one leaves them in its files, from where readers load them.
+ * One segment of a log: a file of batches that is named after its first offset, and its in-memory metadata. The newest
+ * segment keeps its sparse indexes in memory. A closed segment has them only in its files, from which readers load
+ * them.
  */
 import { join } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
@@ -11,7 +12,7 @@ import { TimeIndex } from './time-index.ts'
 
 export type SegmentFileKind = 'log' | 'index' | 'timeindex' | 'aborted'
 
-/** 20 digits, so that names sort as numbers. */
+/** Pads an offset to 20 digits, so that file names sort numerically. */
 export function offsetName (offset: number): string {
   return String(offset).padStart(20, '0')
 }
@@ -20,7 +21,7 @@ export function segmentPath (directory: string, base: number, kind: SegmentFileK
   return join(directory, `${offsetName(base)}.${kind}`)
 }
 
-/** The offset in a file's name, if it is `<20 digits>.<ending>`. */
+/** Returns the offset in a file name of the form `<20 digits>.<ending>`; otherwise undefined. */
 export function offsetOfName (name: string, ending: string): Offset | undefined {
   if (name.length !== 21 + ending.length || !name.endsWith(`.${ending}`)) return undefined
   const digits = name.slice(0, 20)
@@ -28,41 +29,49 @@ export function offsetOfName (name: string, ending: string): Offset | undefined 
   return Number.isSafeInteger(offset) ? offset as Offset : undefined
 }
 
-/** Counts on over all segments of the thread: one that is opened anew differs from what it was before. */
+/** One counter for all segments of the thread, so that a reopened segment gets a new version. */
 let newestVersion = 0
 
 export class Segment {
   readonly base: Offset
-  /** Another one whenever the file was cut: what was known of its index files then no longer holds. */
+  /** Changes whenever the file is truncated, which invalidates cached copies of its indexes. */
   version = ++newestVersion
-  /** End of the last appended batch; what is behind it in the file is zeros. Includes what is not yet written. */
+  /** The position after the last appended batch, written or not. Any bytes after it in the file are zeros. */
   size = 0
-  /** End of what was handed to the file. */
+  /** The position after the last batch that was written to the file. */
   writtenSize = 0
-  /** End of the zeros written ahead; 0: none. */
+  /** The end of the preallocated zeros; 0 if there are none. */
   preallocatedEnd = 0
-  /** Bytes below this were there when the log was opened: perhaps no longer in the page cache. */
+  /** Bytes below this position existed when the log was opened, so they may not be in the page cache. */
   coldEnd = 0
-  /** Largest timestamp of the segment's batches; -1: none has one; undefined: closed and not looked up yet. */
+  /**
+   * The largest timestamp of the segment's batches. It is -1 if none has one, and undefined for a closed segment until
+   * it is loaded.
+   */
   maxTimestamp: number | undefined = -1
-  /** The batch that brought `maxTimestamp`. */
+  /** The base offset of the batch with `maxTimestamp`. */
   maxTimestampOffset: Offset
-  /** Wall clock at the first append, or the file's last change if no checkpoint has that; for rolling by age. */
+  /**
+   * The wall-clock time at which the segment began, for rolling by age. Falls back to the file's modification time if
+   * no checkpoint has it.
+   */
   firstMs: number
-  /** Of a closed one: when records were last written to it, milliseconds since 1970; undefined: not looked up yet. */
+  /** The wall-clock time of the last write of records to a closed segment; undefined until it is loaded. */
   writtenMs: number | undefined
-  /** `maxTimestamp` was worked out from the records: earlier versions stored batches whose headers say less. */
+  /**
+   * Whether `maxTimestamp` was computed from the records. Earlier versions stored batches whose headers understate it.
+   */
   timesRead = false
-  /** Present while its files do not hold them all. */
+  /** The indexes, which stay in memory until the segment is closed and their files are complete. */
   index: OffsetIndex | undefined
   timeIndex: TimeIndex | undefined
-  /** The file of what was aborted in it was written since the log was opened. */
+  /** Whether the segment's `.aborted` file was written since the log was opened. */
   hasAborted = false
-  /** How many entries of each index are in the files. */
+  /** The number of entries of each index that are in the files. */
   indexSaved = 0
-  /** Open for writing; undefined for closed segments and for one that was not created yet. */
+  /** The file, open for writing. Undefined for a closed segment and for one that has not been created yet. */
   file: DiskFile | undefined
-  /** {@link FileStat.id} of the log file; 0 until it is created. */
+  /** The {@link FileStat.id} of the log file; 0 until it is created. */
   fileId = 0
   /** The position of the last index entry. */
   #indexedPosition = 0
@@ -75,7 +84,7 @@ export class Segment {
     this.timeIndex = new TimeIndex(base)
   }
 
-  /** A batch of `bytes` is added at the end; adds to the indexes when the last entry is `intervalBytes` back. */
+  /** Records an appended batch of `bytes`, and indexes it if the last index entry is at least `intervalBytes` back. */
   add (baseOffset: Offset, bytes: number, maxTimestamp: number, intervalBytes: number): void {
     if (this.size - this.#indexedPosition >= intervalBytes) {
       this.index!.add(baseOffset, this.size)
@@ -90,8 +99,8 @@ export class Segment {
   }
 
   /**
-   * Takes over what its index files held: entries that are sure to be right. Then {@link addScanned} adds what stands behind
-   * the last of them, or {@link endAt} says that nothing was looked at.
+   * Adopts the trusted entries from the segment's index files. The caller then adds the rest of the segment with
+   * {@link addScanned}, or calls {@link endAt} if no scan was needed.
    */
   adopt (index: OffsetIndex, timeIndex: TimeIndex): void {
     if (timeIndex.count > 0) {
@@ -126,14 +135,17 @@ export class Segment {
     this.#indexedPosition = this.index!.lastPosition
   }
 
-  /** Takes no more writes: its indexes are in its files. */
+  /** Marks the segment as closed and drops its indexes from memory, since they are in its files. */
   close (size: number): void {
     this.size = this.writtenSize = size
     this.index = undefined
     this.timeIndex = undefined
   }
 
-  /** Cuts everything at and after `offset`, which begins at `position`. `maxTimestamp` may stay too large: searches know that. */
+  /**
+   * Drops everything from `offset` on, which begins at `position`. `maxTimestamp` may stay too large, and searches
+   * allow for that.
+   */
   truncate (offset: Offset, position: number): void {
     this.version = ++newestVersion
     this.writtenMs = undefined

@@ -1,6 +1,7 @@
 /**
- * States of the log's owner at an offset, as bytes that only it understands: `<20-digit offset>.snapshot`, a checked file. The newest two are
- * kept; one that is damaged, or lies above the end of the log, is passed over and removed. What is pending has files of its own, `.rows`.
+ * Stores snapshots of the log owner's state as opaque bytes, in checked files named `<20-digit offset>.snapshot`. The
+ * newest two are kept. A damaged snapshot is skipped, and one above the log end is removed. The table of pending
+ * messages has its own files, which end in `.rows`.
  */
 import { join } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
@@ -17,7 +18,7 @@ export class StateSnapshots {
   readonly #disk: Disk
   readonly #directory: string
   readonly #ending: SnapshotEnding
-  /** Offsets of the files, ascending. */
+  /** The offsets of the files, in ascending order. */
   #offsets: Offset[]
 
   private constructor (disk: Disk, directory: string, ending: SnapshotEnding, offsets: Offset[]) {
@@ -44,7 +45,7 @@ export class StateSnapshots {
     return this.#offsets
   }
 
-  /** Returns the newest sound snapshot at or below the log's end. */
+  /** Returns the newest valid snapshot at or below the log end. */
   async newest (): Promise<{ readonly bytes: Uint8Array, readonly offset: Offset } | undefined> {
     for (const offset of this.#offsets.toReversed()) {
       const bytes = await readChecked(this.#disk, this.#path(offset), formatVersion)
@@ -53,7 +54,7 @@ export class StateSnapshots {
     return undefined
   }
 
-  /** Writes the state as of `offset`, exclusive, durably; then removes what is older than the newest two. */
+  /** Durably writes the state of the log below `offset`, then removes all but the newest two snapshots. */
   async save (offset: Offset, bytes: Uint8Array): Promise<void> {
     await writeChecked(this.#disk, this.#path(offset), formatVersion, bytes)
     this.#offsets = [...this.#offsets.filter(other => other !== offset), offset].sort((a, b) => a - b)
@@ -65,7 +66,10 @@ export class StateSnapshots {
     while ((this.#offsets[0] ?? Infinity) < start) await this.#disk.remove(this.#path(this.#offsets.shift()!))
   }
 
-  /** The log now ends at `end`: snapshots behind it are of a history that is gone. Durable, because the log may grow past them again. */
+  /**
+   * Removes the snapshots above `end`, which cover truncated entries. The removal is synced, because the log may grow
+   * past their offsets again.
+   */
   async truncate (end: Offset): Promise<void> {
     const gone = this.#offsets.filter(offset => offset > end)
     if (gone.length === 0) return

@@ -1,10 +1,10 @@
 /**
- * Sparse index of one segment by time: (the largest timestamp so far, the offset of the batch that brought it), one entry for
- * each of the offset index, ascending in both. A search for a timestamp may begin at the last entry below it: nothing before
- * that entry's batch is as young.
+ * The sparse time index of one segment. For each entry of the offset index it holds the largest timestamp so far and
+ * the offset of the batch with that timestamp, so both values ascend. A search for a timestamp can begin at the last
+ * entry below it, because no earlier batch has a timestamp that large.
  *
- * On disk (`<base>.timeindex`), big-endian, 12 bytes an entry: timestamp i64 | offset minus the segment's base u32. When the
- * segment or the log is closed, one entry more holds the segment's largest timestamp.
+ * The file `<base>.timeindex` is big-endian, with 12 bytes per entry: timestamp i64 | offset minus the segment's base
+ * u32. When the segment or the log is closed, an extra entry holds the segment's largest timestamp.
  */
 import type { Offset } from '../base/domain/ids.ts'
 
@@ -24,7 +24,7 @@ export class TimeIndex {
     return this.#count
   }
 
-  /** -1 while there is no entry. */
+  /** The timestamp of the last entry; -1 if there is none. */
   get lastTimestamp (): number {
     return this.#count === 0 ? -1 : this.#timestamps[this.#count - 1]!
   }
@@ -33,7 +33,7 @@ export class TimeIndex {
     return this.base + this.#offsets[index]! as Offset
   }
 
-  /** @param timestamp  at least that of the entry before */
+  /** @param timestamp  at least the timestamp of the previous entry */
   add (timestamp: number, offset: Offset): void {
     if (this.#count === this.#offsets.length) {
       const size = Math.max(16, this.#count * 2)
@@ -66,7 +66,7 @@ export class TimeIndex {
     this.#count = Math.min(this.#count, count)
   }
 
-  /** The entries `[from, count)` as they stand in the file. */
+  /** Encodes the entries `[from, count)` in the file's format. */
   encode (from: number): Uint8Array<ArrayBuffer> {
     const bytes = new Uint8Array((this.#count - from) * timeEntryBytes)
     const view = new DataView(bytes.buffer)
@@ -78,7 +78,7 @@ export class TimeIndex {
     return bytes
   }
 
-  /** Reads a file's entries up to the first that is out of order or at or after `offsetEnd`. */
+  /** Decodes a file's entries. It stops at the first entry that is out of order or at or after `offsetEnd`. */
   static decode (base: Offset, bytes: Uint8Array, offsetEnd: Offset): TimeIndex {
     const index = new TimeIndex(base)
     const count = Math.floor(bytes.length / timeEntryBytes)

@@ -1,4 +1,7 @@
-/** Finds records by time: off the hot path, on the disk, from a plan that the log's owner hands out. */
+/**
+ * Finds records by timestamp. The search runs off the hot path and reads the files, following a plan from the log's
+ * owner.
+ */
 import type { Offset } from '../base/domain/ids.ts'
 import {
   baseOffsetOf,
@@ -23,21 +26,23 @@ import { TimeIndex } from './time-index.ts'
 
 interface SegmentView {
   readonly base: Offset
-  /** Bytes that are in the file. */
+  /** The number of bytes written to the file. */
   readonly size: number
-  /** undefined: its time index file knows. */
+  /** Undefined if it must be read from the segment's time index file. */
   readonly maxTimestamp: number | undefined
   readonly maxTimestampOffset: Offset
-  /** Where the search in it begins, when the log had its indexes in memory. */
+  /** The position at which the search begins, if the segment's indexes were in memory. */
   readonly start: number | undefined
 }
 
 export interface TimestampPlan {
   readonly directory: string
-  /** What is looked for: the first record at or after it; Infinity: the youngest record. */
+  /**
+   * The search finds the first record at or after this timestamp. Infinity finds the record with the largest timestamp.
+   */
   readonly timestamp: number
   readonly startOffset: Offset
-  /** Exclusive: nothing at or above it is found. */
+  /** The search ignores records at or above this offset. */
   readonly endOffset: Offset
   readonly segments: readonly SegmentView[]
 }
@@ -49,10 +54,10 @@ export interface TimestampFound {
   readonly leaderEpoch: number
 }
 
-/** Opens a compressed batch's records; undefined if it cannot. `codec`: the attribute bits 0-2. */
+/** Decompresses a batch's records, or returns undefined if it cannot. `codec` is bits 0-2 of the batch's attributes. */
 export type Decompress = (codec: number, payload: Uint8Array) => Uint8Array | undefined
 
-/** What the log knows now; the search itself needs the log no more. */
+/** Captures the log's current state, so that the search can run without access to the log. */
 export function planTimestampSearch (
   directory: string,
   segments: readonly Segment[],
@@ -60,7 +65,7 @@ export function planTimestampSearch (
   startOffset: Offset,
   endOffset: Offset
 ): TimestampPlan {
-  // Files may be kept below the start.
+  // Skip the segments that are kept below the log start.
   const searched = segments.filter(({ base, writtenSize }, index) =>
     base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset
   )
@@ -84,10 +89,11 @@ export function planTimestampSearch (
 }
 
 /**
- * Returns the first record at or after `plan.timestamp`, or for Infinity the youngest record; undefined if there is none.
+ * Returns the first record at or after `plan.timestamp`, or for Infinity the record with the largest timestamp. Returns
+ * undefined if there is none.
  *
- * @param decompress  without it a compressed batch answers with its base offset: early, never late
- * @throws on failing I/O
+ * @param decompress  without it, a compressed batch yields its base offset, which may be too early but never too late
+ * @throws if I/O fails
  */
 export async function findTimestamp (
   disk: Disk,
@@ -115,7 +121,7 @@ async function findYoungest (
       timestamp: view.maxTimestamp ?? (await loadTimes(disk, plan.directory, view)).lastTimestamp
     })
   }
-  // A segment may claim more than it holds, after it was cut: then its batches tell.
+  // After a truncation a segment's largest timestamp may be too high. The real one is then read from its batches.
   for (let tries = 0; tries <= plan.segments.length; tries++) {
     const best = candidates.reduce((a, b) => b.timestamp > a.timestamp ? b : a, {
       view: undefined as SegmentView | undefined,
@@ -130,7 +136,7 @@ async function findYoungest (
   return undefined
 }
 
-/** The largest timestamp below `below` of the batches that the plan allows. */
+/** Returns the largest timestamp under `below` among the batches within the plan's offsets. */
 async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentView, below: number): Promise<number> {
   let max = -1
   await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
@@ -199,7 +205,7 @@ function findRecord (
   try {
     for (const record of readRecords(payload, recordCountOf(bytes, at))) {
       const ownTimestamp = baseTimestampOf(bytes, at) + record.timestampDelta
-      // One without a time has that of its arrival, which is in the header then.
+      // A record without a timestamp counts from its arrival time, which the batch header then holds.
       const timestamp = ownTimestamp < 0 ? whole.timestamp : ownTimestamp
       const offset = base + record.offsetDelta as Offset
       if (timestamp >= plan.timestamp && offset >= plan.startOffset && offset < plan.endOffset) {
@@ -207,7 +213,7 @@ function findRecord (
       }
     }
   } catch {
-    // What lies inside a batch is its producer's business: one that cannot be read counts as a whole.
+    // The producer is responsible for a batch's content. An unreadable batch is treated as one record at its start.
     return whole
   }
   return undefined

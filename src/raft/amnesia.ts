@@ -1,46 +1,74 @@
 /**
- * Whether a voter has lost (`surely`), or may have lost (`maybe`), what it once acknowledged. While that lasts it votes for nobody: with
- * its vote somebody could lead who lacks what was committed by its word. It ends when the voter holds again what the others have.
+ * Decides when a voter that may have lost acknowledged entries can vote again. This departs from the Raft paper.
  *
- * As all may have lost something at once, `maybe` also ends after some election timeouts in which all voters were heard of: none of them
- * holds more than the others know. Who is away may be the last one that holds what was committed: while somebody is, it takes far longer,
- * and whoever hears of less than a majority learns nothing by waiting. And a voter whose amnesia ended by time alone does not stand itself
- * while somebody who wants to lead has more: that one may be the last who holds what was committed, and gets this vote.
+ * Raft assumes that stable storage never forgets. Here it can: the flush modes `interval` and `os` acknowledge entries
+ * before they are synced, and a disk can be damaged or replaced. Suppose that A and B commit an entry, B loses it, and
+ * B then votes for C, which never had it. C would lead without a committed entry. A voter that has lost (`surely`) or
+ * may have lost (`maybe`) acknowledged entries therefore has *amnesia*: it accepts appends, but neither votes nor
+ * campaigns.
  *
- * It does not end while there is a leader to learn from, or as long as a majority that has forgotten nothing wants to lead: those will
- * choose one without this vote, however long they take to reach each other. Unless they need it, by a configuration that only they, or
- * only this member, still knows: after some time the one with the longest log of them all gets it, or stands itself if that log is here. It
- * holds everything that was committed with this member's word and theirs.
+ * Amnesia normally ends when the voter has caught up with a leader. But all voters can lose power together, and then no
+ * leader could ever be elected. So `maybe` also times out, by the rules below, which give up certainty to regain
+ * availability. `surely` never times out; {@link Raft.otherOfTwo} describes the only case in which such a voter votes.
  *
- * Who votes may itself be forgotten, or long over: whom the controller means to be in the group counts as well.
+ * Time is counted in windows of two election timeouts. The first row that matches a window applies:
+ *
+ * | heard in the window       | effect                    | reason                                                  |
+ * | ------------------------- | ------------------------- | ------------------------------------------------------- |
+ * | a leader                  | the wait restarts         | the voter can catch up instead                          |
+ * | a majority that campaigns | the wait restarts         | it can elect a leader without this vote, however slowly |
+ * | all voters                | ends after 5 of these     | no absent voter can hold more than those present        |
+ * | only a majority           | ends after 60 of these    | an absent voter may hold the last copy of an entry      |
+ * | less than a majority      | the window is not counted | waiting in isolation reveals nothing                    |
+ *
+ * Three more rules apply:
+ *
+ * 1. Campaigning members have no amnesia, but a majority of them may still need this vote, because of a configuration
+ *    that only they know or only this voter knows. After they have campaigned for 5 windows in a row (60 if a member is
+ *    absent), the voter votes for the longest log among them, or ends its amnesia and campaigns if its own log is at
+ *    least as long. That log holds every entry that was committed with the acknowledgements of these members.
+ * 2. A voter whose amnesia merely timed out does not campaign for 5 windows after it hears a candidate with a longer
+ *    log. That candidate may hold the last copy of a committed entry, so it should get the vote.
+ * 3. The voter's own configuration may be lost or obsolete. "All voters" therefore includes the members that the
+ *    controller intends for the group, and a majority of those also counts as "only a majority".
+ *
+ * See docs/internals/raft.md, "Voters with amnesia".
  */
 import type { MemberId } from '../base/domain/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from './configuration.ts'
 import { isLonger, type LogEnd } from './log-end.ts'
 
-/** Of two election timeouts each: in one of them whoever hears no leader has asked all others, see {@link Raft}, and was answered. */
+/**
+ * The number of windows to wait if all voters are heard. Each lasts two election timeouts, which is enough for every
+ * member without a leader to send a pre-vote and receive the responses.
+ */
 const windowsMax = 5
-/** With somebody missing: a minute, by default. A broker that is started again is there by then. */
+/**
+ * The number of windows to wait if a voter is absent. By default this is a minute, which is enough for a broker to
+ * restart.
+ */
 const quorumWindowsMax = 60
 
 export class Amnesia {
   readonly #self: MemberId
   readonly #windowTicks: number
   #windows: number
-  /** The same while somebody is missing. */
+  /** The windows left to wait if only a majority is heard. */
   #quorumWindows = quorumWindowsMax
-  /** Ticks of the window that has begun. */
+  /** The ticks that have passed in the current window. */
   #ticks = 0
-  /** Members of which was heard in it. */
+  /** The members that were heard in the current window. */
   readonly #heard = new Set<MemberId>()
-  /** It has lost something, and neither got it back nor found a leader since its amnesia ended. */
+  /** Whether entries may still be missing. Stays true after a timeout, until the voter catches up or hears a leader. */
   #lossy: boolean
-  /** For so long it leaves it to somebody with more to lead. */
+  /** The ticks left for which this voter does not campaign, in favour of a candidate with a longer log (rule 2). */
   #yieldTicks = 0
-  /** Members that want to lead, with what they have, as each said last in this window; and in the one before. */
+  /** The campaigning members with their latest log ends, for the current window and for the previous one. */
   #whole = new Map<MemberId, LogEnd>()
   #wholeBefore = new Map<MemberId, LogEnd>()
-  /** For how long a majority has wanted to, up to `quorumWindowsMax`. */
+  /**
+   * How long a majority has been campaigning (rule 1), in units that reach `quorumWindowsMax` when the wait is over.
+   */
   #wanted = 0
 
   constructor (how: 'maybe' | 'surely' | undefined, self: MemberId, electionTicks: number) {
@@ -54,20 +82,21 @@ export class Amnesia {
     return this.#windows > 0 && this.#quorumWindows > 0
   }
 
-  /** It has surely lost something, and does not have it again. */
+  /** Whether the voter is known to have lost entries, and has not recovered them yet. */
   get isSure (): boolean {
     return this.#windows === Infinity
   }
 
-  /** It may vote, if its amnesia is over, but is not to lead. */
+  /** Whether the voter must not campaign (rule 2). It may still vote if its amnesia has ended. */
   get yields (): boolean {
     return this.#yieldTicks > 0
   }
 
   /**
-   * @param configuration  the newest that is known here
-   * @param intendedMembers          who is to vote, as the controller means it
-   * @param own            what is here
+   * Advances the clock, and applies the timeout rules at the end of each window.
+   * @param configuration    the newest configuration that this voter knows
+   * @param intendedMembers  the voters that the controller intends for the group
+   * @param own              the end of this voter's log
    */
   tick (configuration: Configuration, intendedMembers: readonly MemberId[], own: LogEnd): void {
     if (this.#yieldTicks > 0) this.#yieldTicks--
@@ -77,7 +106,7 @@ export class Amnesia {
     const { voters, outgoing, learners } = configuration
     const allVoters = [...voters, ...outgoing, ...intendedMembers].every(isHeard)
     const isWanted = hasQuorum(configuration, voter => this.#whole.has(voter))
-    // Who learnt may vote by now.
+    // The short wait also requires all learners to be heard, because a learner may have been promoted since.
     this.#wanted = !isWanted
       ? 0
       : this.#wanted + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
@@ -93,12 +122,12 @@ export class Amnesia {
     this.#heard.clear()
   }
 
-  /** A message came from it. */
+  /** Records that a message arrived from `member`. */
   heard (member: MemberId): void {
     if (this.lasts) this.#heard.add(member)
   }
 
-  /** Something may be lost from now on. */
+  /** Starts amnesia of the kind `maybe`, or restarts its wait. The kind `surely` stays in force. */
   begin (): void {
     this.#lossy = true
     this.#whole.clear()
@@ -112,7 +141,7 @@ export class Amnesia {
     this.#quorumWindows = quorumWindowsMax
   }
 
-  /** Everything that was committed when this member began to listen is here. */
+  /** Ends amnesia, because the voter has caught up, or has found a leader after its amnesia timed out. */
   end (): void {
     this.#windows = this.#yieldTicks = 0
     this.#lossy = false
@@ -123,13 +152,16 @@ export class Amnesia {
     else this.end()
   }
 
-  /** It wants to lead. @param isAhead  its log is more than is here */
+  /**
+   * Records a pre-vote from a campaigning member.
+   * @param isAhead  whether the candidate's log is longer than this voter's
+   */
   heardCandidate (member: MemberId, { lastTerm, endOffset }: LogEnd, isAhead: boolean): void {
     if (this.#lossy && isAhead) this.#yieldTicks = windowsMax * this.#windowTicks
     if (this.lasts) this.#whole.set(member, { lastTerm, endOffset })
   }
 
-  /** Whether somebody whose log ends so gets this vote while amnesia lasts. */
+  /** Whether a candidate with this log end may get the vote despite amnesia (rule 1). */
   prefers (end: LogEnd): boolean {
     const isShorter = (other: LogEnd): boolean => isLonger(other, end)
     return this.#windows !== Infinity && this.#wanted >= quorumWindowsMax &&

@@ -1,35 +1,38 @@
 /**
- * A member's way to become leader, in two questions: would a majority vote for it, and do they? The second one's answers count as
- * long as its term is the present one, also when the timeout has ended and the first is being asked again: where disks are slow,
- * votes come late.
+ * A member's attempt to become leader, in two phases: the pre-vote and the vote. Votes count as long as their term is
+ * current, even after the election has timed out and a new pre-vote has begun, because votes arrive late when disks are
+ * slow.
  */
 import type { MemberId, Term } from '../base/domain/ids.ts'
 import { type Configuration, hasQuorum, isVoter, membersOf } from './configuration.ts'
 import type { PreVoted, Voted } from './messages.ts'
 import type { Member } from './member.ts'
 
-/** Each election that somebody's vote was missing from in the end makes the next one wait twice as long, up to eight times. */
+/** Each election that times out without a live voter's response doubles the next timeout, at most this many times. */
 const undecidedMax = 3
-/** As large as messages can say. */
+/** The largest round that fits into a message. */
 const roundMax = 65535
 
 export class Candidacy {
   readonly #raft: Member
   readonly #preVotes = new Tally()
-  /** Of the question whether it could win. A promise that comes when it was asked again is of a time when the voter may have heard no leader. */
+  /**
+   * The current pre-vote round. A grant from an earlier round is ignored, because the voter may have heard a leader
+   * since.
+   */
   #round = 0
   readonly #votes = new Tally()
-  /** It asks to be elected in the present term, with the log it has. */
+  /** Whether this member is requesting votes for the current term, with its current log. */
   #isCampaigning = false
   #transferred = false
-  /** Elections in a row that its timeout ended before all votes were there. */
+  /** The number of consecutive elections that timed out before all live voters had responded. */
   #undecided = 0
 
   constructor (raft: Member) {
     this.#raft = raft
   }
 
-  /** Asks first whether it could win. */
+  /** Starts a new pre-vote round. */
   prepare (): void {
     this.#round = this.#round % roundMax + 1
     this.#preVotes.clear()
@@ -37,9 +40,10 @@ export class Candidacy {
   }
 
   /**
-   * Stands in a term that begins now.
-   * @param transferred  the leader wants it
-   * @returns how many times as long as usual to wait for votes: the voters' disks may be slower than that, and a newer term makes all votes void
+   * Starts the election for a new term.
+   * @param transferred  whether the leader asked for this election
+   * @returns the factor by which to extend the election timeout. The voters' disks may be slower than the default
+   *   timeout, and a newer term would void all votes.
    */
   campaign (transferred: boolean): number {
     if (this.#isCampaigning && this.#isOpen) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
@@ -49,18 +53,18 @@ export class Candidacy {
     return 2 ** this.#undecided
   }
 
-  /** Somebody else leads or may, or its log has lost something: votes for it count for nothing. */
+  /** Stops counting votes, because another member leads or may lead, or because this member's log lost entries. */
   withdraw (): void {
     this.#isCampaigning = false
   }
 
-  /** There is a leader. */
+  /** Ends the candidacy and resets the back-off, because the group has a leader. */
   decided (): void {
     this.#isCampaigning = false
     this.#undecided = 0
   }
 
-  /** Asks those who have not answered. Asking twice is no harm: an answer counts once. */
+  /** Sends the request to each voter that has not responded. Repeating it is harmless, as each voter counts once. */
   ask (): void {
     const { self, role, term, log, configurations: { current } } = this.#raft
     const { lastTerm, endOffset } = log
@@ -81,12 +85,12 @@ export class Candidacy {
     }
   }
 
-  /** Its vote for itself is on disk. */
+  /** Counts this member's vote for itself, which is now on disk. */
   voteSaved (): void {
     this.#votes.add(this.#raft.self, true)
   }
 
-  /** An answer of the present term, or a promise for the next one. */
+  /** Counts a vote response for the current term, or a pre-vote response for the next term. */
   count (message: PreVoted | Voted): void {
     const { kind, from, term, granted } = message
     if (kind === 'voted') this.#votes.add(from, granted)
@@ -95,7 +99,7 @@ export class Candidacy {
     }
   }
 
-  /** Somebody who is there has not answered yet. */
+  /** Whether a voter that is not reported down has yet to respond. */
   get #isOpen (): boolean {
     const { configurations: { current } } = this.#raft
     return membersOf(current).some(member =>
@@ -103,7 +107,7 @@ export class Candidacy {
     )
   }
 
-  /** What came of it: `electable` would be elected if it stood now; undefined: nothing yet. */
+  /** The result so far: `electable` if the pre-vote is won, undefined if nothing is decided yet. */
   get outcome (): 'elected' | 'electable' | 'lost' | undefined {
     const { role, configurations: { current } } = this.#raft
     if (this.#isCampaigning && this.#votes.isWon(current)) return 'elected'
@@ -113,7 +117,7 @@ export class Candidacy {
   }
 }
 
-/** Answers to one question. */
+/** The responses to one pre-vote round or one election. */
 class Tally {
   readonly #granted = new Set<MemberId>()
   readonly #denied = new Set<MemberId>()
@@ -135,7 +139,7 @@ class Tally {
     return hasQuorum(configuration, member => this.#granted.has(member))
   }
 
-  /** Whatever the others say, it cannot be won any more. */
+  /** Whether a quorum is out of reach, however the remaining voters respond. */
   isLost (configuration: Configuration): boolean {
     return this.#denied.size > 0 && !hasQuorum(configuration, member => !this.#denied.has(member))
   }

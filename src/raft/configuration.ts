@@ -1,13 +1,16 @@
-/** Who is in a Raft group, and when they agree. Joint consensus: while `outgoing` is not empty, both sets must agree on everything. */
+/**
+ * The members of a Raft group and their quorum. While `outgoing` is not empty the group is in joint consensus, and
+ * every decision needs a majority of both sets of voters.
+ */
 import type { MemberId } from '../base/domain/ids.ts'
 
 export interface Configuration {
   readonly voters: readonly MemberId[]
-  /** The voters of before, while a change is under way; else empty. */
+  /** The previous voters during a membership change; otherwise empty. */
   readonly outgoing: readonly MemberId[]
-  /** Get everything, count for nothing. */
+  /** Members that receive the log but count for no quorum. */
   readonly learners: readonly MemberId[]
-  /** Of the target by which the group came to it; left out: it had none. */
+  /** The generation of the target that led to this configuration. Omitted if the target had none. */
   readonly generation?: number
 }
 
@@ -29,12 +32,14 @@ export function isOnlyVoter ({ voters, outgoing }: Configuration, member: Member
   return outgoing.length === 0 && voters.length === 1 && voters[0] === member
 }
 
-/** Everybody, each once. */
+/** Returns all voters and learners, without duplicates. */
 export function membersOf ({ voters, outgoing, learners }: Configuration): MemberId[] {
   return [...new Set([...voters, ...outgoing, ...learners])]
 }
 
-/** Whether `agrees` holds for a majority of the voters, and of the outgoing ones. */
+/**
+ * Whether `agrees` holds for a majority of the voters and, in joint consensus, for a majority of the outgoing voters.
+ */
 export function hasQuorum (configuration: Configuration, agrees: (member: MemberId) => boolean): boolean {
   return majority(configuration.voters, agrees) && (!isJoint(configuration) || majority(configuration.outgoing, agrees))
 }

@@ -1,23 +1,23 @@
 /**
- * The configurations of a group as its log has them. The newest one counts as soon as it is in the log, committed or not;
- * when the log is cut, the one before it counts again. So those from the newest committed one on are kept.
+ * The configurations in a group's log. The newest takes effect as soon as it is appended, committed or not. If it is
+ * truncated, the previous one applies again, so the newest committed configuration and all later ones are kept.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import type { Configuration } from './configuration.ts'
 
 export interface ConfigurationEntry {
-  /** Of its control batch; -1: the one that the group was made with, which is in no log. */
+  /** The offset of the configuration's control batch; -1 for the initial configuration, which is in no log. */
   readonly offset: Offset
   readonly configuration: Configuration
 }
 
 export class Configurations {
   #entries: ConfigurationEntry[]
-  /** Bumped by every change. */
+  /** Incremented by every change. */
   version = 0
 
-  /** @param entries  ascending, at least one */
+  /** @param entries  at least one, in ascending order of offset */
   constructor (entries: readonly ConfigurationEntry[]) {
     assert(entries.length > 0, 'a group has a configuration')
     this.#entries = [...entries]
@@ -27,7 +27,7 @@ export class Configurations {
     return new Configurations([{ offset: -1 as Offset, configuration }])
   }
 
-  /** Takes over what another member, or an earlier run, knew. */
+  /** Replaces all entries with those from a snapshot, made by another member or by an earlier run. */
   replace (entries: readonly ConfigurationEntry[]): void {
     assert(entries.length > 0, 'a group has a configuration')
     this.#entries = [...entries]
@@ -42,19 +42,22 @@ export class Configurations {
     return this.#entries.at(-1)!.configuration
   }
 
-  /** Where the present one stands. */
+  /** The offset of the current configuration. */
   get offset (): Offset {
     return this.#entries.at(-1)!.offset
   }
 
   append (offset: Offset, configuration: Configuration): void {
-    // A log that is read again at a start brings some that are known already.
+    // Replaying the log at a start repeats configurations that are already known.
     if (offset <= this.offset) return
     this.#entries.push({ offset, configuration })
     this.version++
   }
 
-  /** The log was cut: nothing at or after `end` exists any more. @returns whether the present one has changed */
+  /**
+   * Drops the configurations at or after `end`, because the log was truncated there.
+   * @returns whether the current configuration changed
+   */
   truncate (end: Offset): boolean {
     const count = this.#entries.length
     while (this.#entries.length > 1 && this.offset >= end) this.#entries.pop()
@@ -63,7 +66,7 @@ export class Configurations {
     return true
   }
 
-  /** Everything below `highWatermark` is committed: only the last one of that is still needed. */
+  /** Drops all committed configurations, which are those below `highWatermark`, except the newest of them. */
   commit (highWatermark: Offset): void {
     while (this.#entries.length > 1 && this.#entries[1]!.offset < highWatermark) {
       this.#entries.shift()
@@ -71,7 +74,7 @@ export class Configurations {
     }
   }
 
-  /** Whether the present one is committed. */
+  /** Whether the current configuration is committed. */
   isCommitted (highWatermark: Offset): boolean {
     return this.offset < highWatermark
   }

@@ -1,10 +1,10 @@
 /**
- * What a member does with its leader's words. Everything below `verified` is known to be the leader's; acknowledged is only what
- * of that is durable here, so an acknowledgement stays true whatever order messages come in.
+ * Handles the leader's messages on a follower. The log below `verified` is known to match the leader's. The follower
+ * acknowledges only the durable part of that range, so an acknowledgement stays true in whatever order messages arrive.
  *
  * ```
- *  start ……… high watermark ……… durable ……… verified ……… end of the log
- *            [ committed ]      [ acknowledged when durable ][ of an older leader, perhaps to be cut ]
+ *  start       high watermark  durable end                 verified                           log end
+ *  | committed | acknowledged  | acknowledged once durable | older leader's; may be truncated |
  * ```
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
@@ -16,17 +16,23 @@ const none = -1 as Offset
 
 export class Follower {
   readonly #raft: Member
-  /** Exclusive; {@link none} before the first message of this term's leader that fits. */
+  /**
+   * The exclusive end of the range that matches the leader's log; {@link none} until a message of the current leader
+   * matches.
+   */
   #verified = none
   #acknowledged = none
   /** The leader's high watermark. */
   #committed = 0 as Offset
-  /** The present term's leader has said what is committed. */
+  /** Whether the current leader has sent its high watermark. */
   #heard = false
   #established = false
-  /** The first high watermark that this term's leader told a member that had forgotten, and that may say what was committed by then. */
+  /**
+   * The first high watermark that the current leader sent during amnesia. It becomes `#recoveredAt` if it proves to be
+   * established; otherwise a later one is tried.
+   */
   #mark = none
-  /** A member that had forgotten what it held holds all of it again once it has this on disk; {@link none}: not known yet. */
+  /** Amnesia ends when the log is durable up to this offset; {@link none} while the offset is unknown. */
   #recoveredAt = none
 
   constructor (raft: Member) {
@@ -34,8 +40,9 @@ export class Follower {
   }
 
   /**
-   * Everything that was committed before the present term is known to be: something of this term is committed, and nothing of an
-   * earlier term can be committed behind it. In an empty group there is nothing.
+   * Whether the high watermark covers everything that earlier terms committed. That holds once an entry of the current
+   * term is committed, because no entry of an earlier term can follow it. It also holds if the log is empty and nothing
+   * is committed.
    */
   get established (): boolean {
     if (this.#established || !this.#heard) return this.#established
@@ -46,7 +53,7 @@ export class Follower {
     return this.#established
   }
 
-  /** A term begins, or its leader is gone: nothing is verified any more. */
+  /** Resets the follower for a new term or after the leader is lost: no part of the log is verified any more. */
   begin (): void {
     this.#verified =
       this.#acknowledged =
@@ -60,13 +67,13 @@ export class Follower {
   append (message: AppendEntries): void {
     const { log, port } = this.#raft
     this.#raft.wake()
-    // Being cut, or out of space: the leader finds out with its next heartbeat, and sends this again.
+    // The log is being truncated or the disk is full. The leader detects the gap with its next heartbeat and resends.
     if (!log.writable) return
     if (!this.#fits(message.offset, message.previousTerm)) {
       this.#reject(message)
       return
     }
-    // What lies below the log's start is committed, and the same everywhere.
+    // Entries below the log's start are committed, so they are the same on every member.
     const from = Math.max(message.offset, log.startOffset) as Offset
     const conflict = this.#conflict(from, message.endOffset, message.entryTerm)
     if (conflict !== none) {
@@ -81,18 +88,18 @@ export class Follower {
     if (!awaitsDisk || message.endOffset === message.offset) this.#respond()
   }
 
-  /** @returns whether the group goes to sleep; then there is no answer */
+  /** @returns whether the follower goes to sleep, in which case it sends no response */
   heartbeat (message: Heartbeat): boolean {
     const { log } = this.#raft
     if (this.#verified !== none) this.#verify(this.#verified, message.highWatermark)
-    // What lies below the log's start is every leader's. Behind what is verified may be left what an older leader could not
-    // commit: it harms nobody until this one writes again.
+    // Entries below the log's start match every leader's log. Uncommitted entries of an older leader may remain after
+    // `verified`. They are harmless until the current leader appends again.
     const verified = Math.max(this.#verified, log.startOffset) as Offset
     if (
       message.quiesce && message.sentEnd === verified && log.durableEnd >= verified &&
       this.#raft.highWatermark === verified
     ) {
-      // The leader has committed all that it has, and it is here.
+      // The leader has committed its whole log, and this follower holds all of it.
       this.#established = true
       this.#raft.caughtUp()
       return true
@@ -118,20 +125,21 @@ export class Follower {
       this.#verify(Math.max(offset, log.startOffset) as Offset, message.highWatermark)
       this.#respond()
     } else {
-      // The leader's log begins with what is committed; what stands here instead, or is missing, never was.
+      // The leader's log starts with committed entries. This log lacks them, and any conflicting entries were never
+      // committed.
       port.reset(offset, previousTerm, message.state)
     }
   }
 
   wasReset (): void {
     const { log } = this.#raft
-    // The leader may be another by now: what is committed stays so, and is every leader's.
+    // The leader may have changed meanwhile, but the new log start is committed, so it matches every leader's log.
     this.#raft.advanceHighWatermark(log.endOffset)
     if (log.endOffset > this.#verified) this.#verified = log.endOffset
     this.#respond()
   }
 
-  /** More is durable: the leader is told, once. */
+  /** Acknowledges newly durable entries to the leader, once. */
   acknowledge (): void {
     const { log } = this.#raft
     if (this.#verified === none) return
@@ -140,12 +148,12 @@ export class Follower {
     if (Math.min(this.#verified, log.durableEnd) > this.#acknowledged) this.#respond()
   }
 
-  /** What it was told before about how to recover is about an earlier loss. */
+  /** Discards the offset at which amnesia would end, because that offset applied to an earlier loss. */
   forget (): void {
     this.#mark = this.#recoveredAt = none
   }
 
-  /** The log was cut. */
+  /** Lowers the verified and acknowledged offsets after the log was truncated. */
   cut (): void {
     const end = this.#raft.log.endOffset
     if (this.#verified > end) this.#verified = end
@@ -159,7 +167,10 @@ export class Follower {
     return log.termAt(offset - 1 as Offset) === previousTerm
   }
 
-  /** Where the log here goes another way than `[from, end)` of one term; {@link none} if it does not. Same offset and term: same batch. */
+  /**
+   * Returns the first offset at which this log conflicts with the leader's entries `[from, end)`, which all belong to
+   * `term`; {@link none} if there is no conflict. The same offset and term imply the same batch.
+   */
   #conflict (from: Offset, end: Offset, term: Term): Offset {
     const { log } = this.#raft
     const both = Math.min(end, log.endOffset)
@@ -176,15 +187,20 @@ export class Follower {
     this.#advance()
   }
 
-  /** What is not durable here is not called committed here either: a failing disk may take it away again. */
+  /**
+   * Advances the high watermark, but not past the durable end, because a disk failure could still remove later entries.
+   */
   #advance (): void {
     this.#raft.advanceHighWatermark(Math.min(this.#committed, this.#verified, this.#raft.log.durableEnd) as Offset)
   }
 
   /**
-   * A member that had forgotten holds again what was committed when it began to listen as soon as it has everything below a high
-   * watermark of then; under load the newest one is always a little ahead. It says all only if the leader had committed in its own
-   * term, which shows when the entry below it is here. And heartbeats do not tell all of it.
+   * Ends amnesia once the follower holds everything that was committed when it began to listen to this leader. The goal
+   * is the first high watermark received, because under load the newest one is always a little ahead.
+   *
+   * That high watermark covers all committed entries only if the leader had already committed in its own term. The
+   * follower checks this by the term of the entry just below it. Heartbeats cannot be used, because their high
+   * watermark is capped at the follower's acknowledged offset.
    */
   #checkAmnesiaEnd (leadersHighWatermark: Offset): void {
     const { amnesia, log, term } = this.#raft

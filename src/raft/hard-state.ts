@@ -1,11 +1,12 @@
 /**
- * What a member must never forget: its term, and its vote in it. Whatever depends on their being on disk waits here until they are.
+ * The state that a member must persist: its term and its vote in that term. Outgoing messages wait here until both are
+ * on disk.
  */
 import type { MemberId, Term } from '../base/domain/ids.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftPort } from './ports.ts'
 
-/** One of each kind to each member is kept; of more than this the oldest are lost. */
+/** The limit on held messages; beyond it the oldest is dropped. Only one message per kind and recipient is held. */
 const heldMax = 64
 
 export class HardState {
@@ -15,7 +16,7 @@ export class HardState {
   #unsaved = false
   #held: RaftMessage[] = []
 
-  /** @param term, vote  as they were last durable */
+  /** @param term, vote  the last durable values */
   constructor (port: RaftPort, term: Term, vote: MemberId) {
     this.#port = port
     this.term = term
@@ -30,12 +31,15 @@ export class HardState {
     this.term = term
     this.vote = vote
     this.#unsaved = true
-    // What was to be said in an older term is void.
+    // Messages that were held for the previous term and vote are obsolete.
     this.#held = []
     this.#port.persist(term, vote)
   }
 
-  /** What was given to {@link RaftPort.persist} is on disk. @returns whether that is all there was to save; not if it is an older state, or was known */
+  /**
+   * Handles the completion of {@link RaftPort.persist}, and sends the held messages.
+   * @returns whether the current state has just become durable; false for an older state or a repeated completion
+   */
   saved (term: Term, vote: MemberId): boolean {
     if (!this.#unsaved || term !== this.term || vote !== this.vote) return false
     this.#unsaved = false
@@ -45,10 +49,14 @@ export class HardState {
     return true
   }
 
-  /** Bytes in a message would not be valid any more when it has waited; what carries some comes from a leader, whose term is durable. */
+  /**
+   * Sends a message, or holds it until term and vote are durable. Borrowed bytes would not survive the wait, but only a
+   * leader sends those, and a leader's term is already durable.
+   */
   send (message: RaftMessage): void {
     if (!this.#unsaved) return this.#port.send(message)
-    // The newest of a kind says it all. Questions that are asked again while the disk is slow would crowd out the one answer that counts.
+    // The newest message of a kind supersedes older ones. Otherwise responses to requests that are repeated while the
+    // disk is slow would push out the one response that matters.
     const before = this.#held.findIndex(({ kind, to }) => kind === message.kind && to === message.to)
     if (before >= 0) this.#held.splice(before, 1)
     if (this.#held.length === heldMax) this.#held.shift()

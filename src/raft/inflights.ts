@@ -1,8 +1,11 @@
-/** Append messages to one follower that it has not acknowledged: how many, and how many bytes. Both are bounded, so a slow follower costs bounded memory. */
+/**
+ * Tracks the appends in flight to one follower. Their number and their bytes are both limited, so a slow follower costs
+ * bounded memory.
+ */
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/domain/ids.ts'
 
-/** The most that may be allowed; what is allowed is a power of two. */
+/** The upper bound of the configurable message limit, which must be a power of two. */
 const messagesMax = 256
 
 export class Inflights {
@@ -28,7 +31,10 @@ export class Inflights {
     return this.#bytes
   }
 
-  /** One more message would be too many. The last one may go beyond the bytes allowed: a single batch can be larger than that. */
+  /**
+   * Whether no further message may be sent. The last message may exceed the byte limit, as a single batch can be larger
+   * than the limit.
+   */
   get full (): boolean {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
   }
@@ -41,7 +47,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** The follower holds everything below `endOffset`. */
+  /** Releases the messages that are covered by the follower's acknowledgement of `endOffset`. */
   freeUpTo (endOffset: Offset): void {
     while (this.#count > 0 && this.#ends[this.#head]! <= endOffset) {
       this.#bytes -= this.#sizes[this.#head]!

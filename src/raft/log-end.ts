@@ -1,10 +1,10 @@
-/** How far logs go, as elections compare them: a later term counts more than any length (Raft paper, 5.4.1). */
+/** The end of a log, as elections compare it: the later last term wins, and length breaks ties (Raft paper, 5.4.1). */
 import type { Offset, Term } from '../base/domain/ids.ts'
 
 export interface LogEnd {
-  /** Of the last entry; 0: there is none. */
+  /** The term of the last entry; 0 if there is none. */
   readonly lastTerm: Term
-  /** Exclusive. */
+  /** The offset after the last entry. */
   readonly endOffset: Offset
 }
 

@@ -1,17 +1,19 @@
 /**
- * How a leader changes who is in its group, one committed step after the other:
+ * Changes the membership of a group on its leader, one committed step at a time:
  *
  * ```
  *   voters 1 2 3                            target: 1 2 4
- *   voters 1 2 3   learning 4               4 gets the log, and counts for nothing
- *   voters 1 2 4   outgoing 1 2 3           joint: both majorities must agree
+ *   voters 1 2 3   learning 4               4 receives the log, and counts for no quorum
+ *   voters 1 2 4   outgoing 1 2 3           joint consensus: both majorities must agree
  *   voters 1 2 4                            3 is out
  * ```
- * Each step is a control batch in the log, which counts as soon as it is there. A new leader goes on where its log stands. Before
- * the first step a leader has committed an entry of its own term: else two of them could change the same configuration apart. A target
- * older than the one that the group has followed already is passed over: a new leader may not have heard of the newer one, and whoever
- * left by that has given up its log. So a newer target is noted in the log also where it asks for the voters that are there: it may have
- * taken back one that a later leader still knows.
+ * Each step is a control batch that takes effect as soon as it is appended. A new leader continues from the
+ * configuration in its log. It commits an entry of its own term before its first step; otherwise two leaders could
+ * change the same configuration in different ways.
+ *
+ * The leader ignores a target that is older than the generation in its log. A new leader may not have heard of the
+ * newer target, and members that the newer target removed have deleted their logs. For the same reason a newer target
+ * is logged even if it names the current voters: it may cancel an older target that a later leader still holds.
  *
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
@@ -23,13 +25,13 @@ import type { Progress } from './progress.ts'
 export interface Target {
   readonly voters: readonly MemberId[]
   readonly learners: readonly MemberId[]
-  /** Counts the targets of a group; left out: the leader alone knows what it wants, and for how long. */
+  /** Numbers the targets of a group. A target without a generation applies only to the current leadership. */
   readonly generation?: number
-  /** The group has come to it before: nothing is to be noted. */
+  /** Whether the group has already reached this target, so that its generation need not be logged. */
   readonly settled?: boolean
 }
 
-/** What a change of membership needs of the leader. */
+/** The part of the leader that a membership change needs. */
 interface Leadership {
   readonly termStart: Offset
   readonly transferee: MemberId
@@ -51,7 +53,7 @@ export class Membership {
     this.#leader = leader
   }
 
-  /** There is nothing to do. */
+  /** Whether the current configuration is committed and no further step is needed. */
   get settled (): boolean {
     const { configurations, highWatermark } = this.#raft
     return configurations.isCommitted(highWatermark) && this.#next(configurations.current) === undefined
@@ -64,7 +66,7 @@ export class Membership {
     this.converge()
   }
 
-  /** Goes one step further if it can. Called whenever something was committed, and at each heartbeat. */
+  /** Takes the next step if possible. Called after each commit and at each heartbeat. */
   converge (): void {
     const raft = this.#raft
     const { configurations, log, port, self } = raft
@@ -82,7 +84,7 @@ export class Membership {
     }
   }
 
-  /** The step after `present`; undefined when it is the target. */
+  /** Returns the configuration that follows `present`; undefined if the target is reached. */
   #next (present: Configuration): Configuration | undefined {
     const { voters, learners } = present
     if (isJoint(present)) return from(present, { voters, outgoing: [], learners })
@@ -99,8 +101,8 @@ export class Membership {
   }
 
   /**
-   * Nobody becomes a voter who does not hold the log yet: the group could not commit while it catches up. Nor who has forgotten something,
-   * or does not hold on its disk that it is a member: both vote for nobody.
+   * Whether every new voter in `next` can be promoted. It must be caught up, or the group could not commit until it is.
+   * It must also have no amnesia and hold the configuration that added it on disk, or it would not vote.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     return next.voters.every(member => present.voters.includes(member) || this.#isWhole(member))
@@ -112,12 +114,12 @@ export class Membership {
   }
 }
 
-/** A configuration on the way to what `source` is of. */
+/** Returns `configuration` with the generation of the first argument, a target or an earlier step. */
 function from ({ generation }: { readonly generation?: number }, configuration: Configuration): Configuration {
   return generation === undefined ? configuration : { ...configuration, generation }
 }
 
-/** The log says that the group has come to this target, or need not say so. A group is made by its first one, 0. */
+/** Whether the log records this target's generation, or need not record it. A group is created with generation 0. */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)
 }

@@ -1,20 +1,20 @@
 /**
- * What the members of a Raft group tell each other. Every message may be lost, doubled, late or out of order: `term` and the
- * receiver's own log decide what it is worth. Offsets are Raft indexes; an end is exclusive.
+ * The messages between the members of a Raft group. Any message may be lost, duplicated, delayed or reordered, so the
+ * receiver judges it by `term` and by its own log. Offsets are Raft indexes, and ends are exclusive.
  */
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 
 interface Between {
   readonly from: MemberId
   readonly to: MemberId
-  /** The sender's; in `pre-vote` and a granted `pre-voted` the term that an election would begin. */
+  /** The sender's term. In `pre-vote` and in a granted `pre-voted`, the term that the election would start. */
   readonly term: Term
 }
 
-/** Would you vote for me? Changes nothing at the receiver. Answered with {@link PreVoted}. */
+/** Asks whether the receiver would vote for the sender. Changes no term or vote. The response is {@link PreVoted}. */
 export interface PreVote extends Between {
   readonly kind: 'pre-vote'
-  /** Counts how often the sender has asked everybody anew, from 1 to 65535 and on from 1; 0: it wants no votes. */
+  /** The sender's pre-vote round, from 1 to 65535 and then from 1 again; 0 if the sender does not want votes. */
   readonly round: number
   readonly lastTerm: Term
   readonly endOffset: Offset
@@ -22,17 +22,17 @@ export interface PreVote extends Between {
 
 export interface PreVoted extends Between {
   readonly kind: 'pre-voted'
-  /** Of the question. */
+  /** The round of the request. */
   readonly round: number
   readonly granted: boolean
 }
 
-/** Answered with {@link Voted} once the vote is durable. */
+/** Requests a vote. The response is {@link Voted}, sent once the vote is durable. */
 export interface Vote extends Between {
   readonly kind: 'vote'
   readonly lastTerm: Term
   readonly endOffset: Offset
-  /** The leader asked for this election: who has just heard from it votes all the same. */
+  /** Whether the leader asked for this election. If so, even a member that has just heard from the leader votes. */
   readonly transfer: boolean
 }
 
@@ -41,45 +41,60 @@ export interface Voted extends Between {
   readonly granted: boolean
 }
 
-/** Batches from `offset` on. Answered with {@link EntriesAppended} when they are durable, at once if they do not fit. */
+/**
+ * Carries batches from `offset` on. The response is {@link EntriesAppended}, sent once they are durable, or at once if
+ * the logs do not match.
+ */
 export interface AppendEntries extends Between {
   readonly kind: 'append-entries'
-  /** Where the batches begin. */
+  /** The offset of the first batch. */
   readonly offset: Offset
-  /** Of the entry before `offset`; 0 at offset 0. */
+  /** The term of the entry before `offset`; 0 at offset 0. */
   readonly previousTerm: Term
-  /** Where they end; `offset` for a probe, which carries nothing. */
+  /** The offset after the last batch. Equals `offset` in a probe, which carries no batches. */
   readonly endOffset: Offset
-  /** Of all of them: a message never crosses from one term to the next. 0 for a probe. */
+  /** The term of all the batches, since a message never spans terms; 0 in a probe. */
   readonly entryTerm: Term
   readonly highWatermark: Offset
-  /** Whole batches one after the other, stamped. Borrowed: valid only while the message is handled. */
+  /** Consecutive whole batches, stamped with offset and term. The bytes are valid only while the message is handled. */
   readonly batches: readonly Uint8Array[]
 }
 
 export interface EntriesAppended extends Between {
   readonly kind: 'entries-appended'
   readonly rejected: boolean
-  /** Everything below is the leader's, and durable. Rejected: the end of `hintTerm` here. */
+  /**
+   * The follower's log matches the leader's and is durable below this offset. In a rejection, the end of `hintTerm` in
+   * the follower's log.
+   */
   readonly endOffset: Offset
-  /** Everything below is the leader's, durable or not. Rejected: `offset` of the message that did not fit. */
+  /**
+   * The follower's log matches the leader's below this offset, durable or not. In a rejection, the `offset` of the
+   * rejected message.
+   */
   readonly offset: Offset
-  /** Rejected: the newest term, at most the message's `previousTerm`, that the log here has entries of; 0: none. */
+  /**
+   * In a rejection, the newest term in the follower's log that is at most the request's `previousTerm`; 0 if there is
+   * none.
+   */
   readonly hintTerm: Term
-  /** It does not hold yet what it forgot, or a restart would say so: no vote can be counted on. Not with what was rejected. */
+  /**
+   * Whether the follower has amnesia, or would have it again after a restart, so that the leader cannot count on its
+   * vote. Always false in a rejection.
+   */
   readonly amnesia: boolean
 }
 
-/** From the leader: it is still there. Answered with {@link HeartbeatResponse}. */
+/** Tells a follower that the leader is alive. The response is {@link HeartbeatResponse}. */
 export interface Heartbeat extends Between {
   readonly kind: 'heartbeat'
-  /** At most what the receiver is known to hold. */
+  /** The leader's high watermark, capped at the offset that the follower has acknowledged. */
   readonly highWatermark: Offset
-  /** End of what was sent to the receiver so far: what it does not hold by the time this arrives was lost. */
+  /** The end of the entries sent to this follower so far. Any that it lacks when the heartbeat arrives were lost. */
   readonly sentEnd: Offset
-  /** The newest read that waits for a majority's word, see read index; 0: none. */
+  /** The newest ReadIndex round, which a majority must confirm; 0 if there is none. */
   readonly readRound: number
-  /** The group may go to sleep: nothing is under way. */
+  /** Whether the follower may go to sleep, because nothing is in flight. */
   readonly quiesce: boolean
 }
 
@@ -91,20 +106,20 @@ export interface HeartbeatResponse extends Between {
 }
 
 /**
- * The log of the receiver ends before the leader's begins: it is to begin anew at `offset`, with what the leader knows of before.
- * Answered with {@link EntriesAppended} from there on.
+ * Tells a follower whose log ends before the leader's starts to reset its log to `offset`, with the leader's state for
+ * the entries before it. The response is {@link EntriesAppended} for that offset.
  */
 export interface ResetLog extends Between {
   readonly kind: 'reset-log'
   readonly offset: Offset
-  /** Of the entry before `offset`. */
+  /** The term of the entry before `offset`. */
   readonly previousTerm: Term
   readonly highWatermark: Offset
-  /** What the group's owner must know of the log below `offset`, in its own encoding. */
+  /** The state that the replica's owner derived from the log below `offset`, in the owner's encoding. */
   readonly state: Uint8Array
 }
 
-/** From the leader to the follower that shall lead: begin an election now. */
+/** Tells the target of a leadership transfer to start an election at once. */
 export interface TimeoutNow extends Between {
   readonly kind: 'timeout-now'
 }

@@ -1,21 +1,24 @@
-/** What one member of a Raft group is made with. */
+/** The options of one member of a Raft group. */
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { Configurations } from './configurations.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 
 export interface RaftTiming {
   readonly heartbeatTicks: number
-  /** An election begins after this long without a leader, up to twice as long by chance. */
+  /** The election timeout. An election starts after a random time without a leader, between one and two timeouts. */
   readonly electionTicks: number
-  /** A leader that hears from no majority for `electionTicks` steps down; and who hears from a leader votes for nobody else. */
+  /**
+   * If true, a leader that hears no majority for `electionTicks` steps down, and a member that hears a leader votes for
+   * no other candidate.
+   */
   readonly checkQuorum: boolean
 }
 
 export interface RaftLimits {
-  /** Bytes on their way to one follower, and messages: a power of two, at most 256. */
+  /** The limits on bytes and messages in flight to one follower. The message limit is a power of two, at most 256. */
   readonly inflightBytesMax: number
   readonly inflightMessagesMax: number
-  /** Bytes of one message to a follower. */
+  /** The size limit of one message to a follower. */
   readonly messageBytesMax: number
 }
 
@@ -24,15 +27,17 @@ export interface RaftOptions {
   readonly log: RaftLog
   readonly port: RaftPort
   readonly configurations: Configurations
-  /** As it was last durable; at least the log's last one, which may have become durable before it. */
+  /**
+   * The last durable term, but at least the log's last term, because entries may become durable before their term does.
+   */
   readonly term: Term
   readonly vote: MemberId
-  /** What is known to be committed; for a single voter, all that is durable. */
+  /** The end of the entries known to be committed. For a single voter this is the durable end. */
   readonly highWatermark: Offset
   readonly timing: RaftTiming
   readonly limits: RaftLimits
-  /** The log has lost (`surely`), or may have lost (`maybe`), what this member once acknowledged: see {@link Amnesia}. */
+  /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link Amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
-  /** See {@link Raft.intendedMembers}; nobody by default. */
+  /** See {@link Raft.intendedMembers}. Empty by default. */
   readonly intendedMembers?: readonly MemberId[]
 }

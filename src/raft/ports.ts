@@ -1,67 +1,88 @@
-/** What the Raft machine needs of whoever runs it: a view of the log, and somewhere for its effects to go. */
+/** The interfaces that the Raft state machine needs from its host: a view of the log, and a port for its effects. */
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { Configuration } from './configuration.ts'
 import type { RaftMessage } from './messages.ts'
 
-/** Whole batches of one term, in the log's memory: the views are valid only within the call that asked for them. */
+/** Whole batches of one term, as views of the log's memory. They are valid only within the call that requested them. */
 export interface Entries {
   readonly pieces: readonly Uint8Array[]
   readonly bytes: number
   readonly endOffset: Offset
 }
 
-/** The log as it is in memory: what was appended is there at once, durable or not. */
+/** The in-memory view of the log. Appended entries appear at once, durable or not. */
 export interface RaftLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
-  /** Everything below is on disk. */
+  /** The log is durable below this offset. */
   readonly durableEnd: Offset
-  /** Of the entry before `endOffset`; 0 in a log that was never written. */
+  /** The term of the entry before `endOffset`; 0 if the log was never written. */
   readonly lastTerm: Term
-  /** It takes batches now; not while it is being cut, or its disk is full. */
+  /** Whether the log accepts appends. It does not during a truncation or while the disk is full. */
   readonly writable: boolean
-  /** It takes none because its disk is full. What is in it stays as it is, so it can still be read, and led with. */
+  /**
+   * Whether the log rejects appends because the disk is full. Its entries are intact, so the member can still read and
+   * lead.
+   */
   readonly full: boolean
-  /** Of an entry, or of the one just before the log's start; undefined elsewhere. */
+  /** Returns the term of an entry in the log, or of the entry just before the log's start; otherwise undefined. */
   termAt(offset: Offset): Term | undefined
-  /** The newest term up to `term` that the log knows, and the end of its entries; undefined when it knows only newer ones. */
+  /**
+   * Returns the log's newest term that is at most `term`, and the end of its entries; undefined if all known terms are
+   * newer.
+   */
   epochEnd(term: Term): { readonly term: Term, readonly endOffset: Offset } | undefined
-  /** Batches from `offset` on that are below `endOffset`: about `bytesMax` bytes, at least one batch; undefined when they are not in memory. */
+  /**
+   * Returns batches from `[offset, endOffset)`: about `bytesMax` bytes, but at least one batch. Returns undefined if
+   * they are not in memory.
+   */
   entries(offset: Offset, endOffset: Offset, bytesMax: number): Entries | undefined
 }
 
 export interface LogSnapshot {
-  /** At or above the log's start, and committed. */
+  /** A committed offset at or above the log's start. */
   readonly offset: Offset
-  /** What a log that begins at `offset` must know besides. */
+  /** The state that a log needs in order to start at `offset`. */
   readonly state: Uint8Array
 }
 
 export interface RaftPort {
-  /** May be lost. Bytes in it are valid only within the call. */
+  /** Sends a message, which may be lost. Its bytes are valid only within the call. */
   send(message: RaftMessage): void
-  /** Makes term and vote durable, then calls {@link Raft.persisted}; a later call may come before that, and stands in for this one. */
+  /**
+   * Makes term and vote durable, then calls {@link Raft.persisted}. A later call may arrive first, and supersedes this
+   * one.
+   */
   persist(term: Term, vote: MemberId): void
-  /** Appends those of the batches that begin at `from`, the log's end, and behind it. */
+  /** Appends the batches that start at or after `from`, which is the log end, and skips earlier ones. */
   append(batches: readonly Uint8Array[], from: Offset): void
-  /** Appends a control batch of the machine's own in its present term, and returns its offset. */
+  /** Appends one of Raft's own control batches in the current term, and returns its offset. */
   appendLeaderChange(): Offset
   appendConfiguration(configuration: Configuration): Offset
-  /** The leader has something else at `offset` than what is committed here. @throws where that cannot be: an entry on disk is never lost */
+  /**
+   * Reports that the leader's log conflicts at `offset` with an entry that this member holds as committed.
+   * @throws if that should be impossible, because the group never loses acknowledged entries
+   */
   stray(offset: Offset): void
-  /** Cuts the log: until that is done it is not writable. */
+  /** Truncates the log at `end`. The log is not writable until the truncation completes. */
   truncate(end: Offset): void
   /**
-   * Reads batches for a follower from disk, then calls {@link Raft.loaded}. One at a time for each follower in a term; what an earlier
-   * leadership asked for may still come, so whoever gets batches checks that they are of the term that the message says.
+   * Reads batches for a follower from disk, then calls {@link Raft.loaded}. There is one read at a time per follower
+   * and term. A read from an earlier term may still complete, so the follower checks that the batches have the term
+   * that the message claims.
    */
   load(to: MemberId, offset: Offset, endOffset: Offset, bytesMax: number): void
-  /** Where a member may begin that lacks what this log no longer has, for `reset-log`. */
+  /**
+   * Returns the offset and state for a `reset-log` message, for a follower that needs entries which this log no longer
+   * has.
+   */
   snapshot(): LogSnapshot
-  /** Begins the log anew at `offset`: until that is done it is not writable. */
+  /** Replaces the log with an empty one that starts at `offset`. The log is not writable until the reset completes. */
   reset(offset: Offset, previousTerm: Term, state: Uint8Array): void
-  /** What is on disk says that this member has forgotten something: so it would begin after a restart, though it may hold all of it again. */
+  /**
+   * Whether amnesia is still recorded on disk. If so, the member would restart with amnesia even if it has caught up.
+   */
   isAmnesiaNoted(): boolean
-  /** A uniform number in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   random(): number
 }

@@ -1,5 +1,5 @@
 /**
- * What a leader knows of one other member.
+ * The leader's view of one follower.
  *
  * ```
  *            accepted                      behind the log's start            accepted
@@ -7,8 +7,9 @@
  *     ^                     |                ^                     |
  *     +---- rejected, lost -+                +------ rejected -----+
  * ```
- * probe: one empty message at a time asks whether the logs agree at `next`. replicate: batches follow each other without waiting,
- * within {@link Inflights}. reset: the member was told to begin anew where the leader's log begins.
+ * - `probe`: the leader sends one empty append at a time, to test whether the logs match at `next`.
+ * - `replicate`: the leader pipelines appends, within the limits of {@link Inflights}.
+ * - `reset`: the leader has told the follower to reset its log to an offset that the leader's log still has.
  */
 import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { Inflights } from './inflights.ts'
@@ -18,29 +19,29 @@ export class Progress {
   readonly member: MemberId
   readonly inflights: Inflights
   state: 'probe' | 'replicate' | 'reset' = 'probe'
-  /** Exclusive: the member holds everything below durably, as it last said in this term. */
+  /** The exclusive end of the entries that the follower has acknowledged as durable in this term. */
   match = 0 as Offset
-  /** `match` when the last heartbeat was answered. */
+  /** The value of `match` at the previous heartbeat response. */
   matchBefore = 0 as Offset
-  /** Where the next message begins. In `replicate` everything below was sent. */
+  /** The offset at which the next message starts. In `replicate`, everything below it has been sent. */
   next: Offset
-  /** The probe, or the reset, was sent: no other before a heartbeat came through. */
+  /** Whether a probe or reset is in flight. The leader does not repeat it before a heartbeat response arrives. */
   isProbeInFlight = false
-  /** Batches are being read from disk. */
+  /** Whether batches for this follower are being read from disk. */
   loading = false
-  /** It was heard of since the last check of the quorum. */
+  /** Whether the follower has responded since the last quorum check. */
   active = true
-  /** It answered a heartbeat since the group became idle. */
+  /** Whether the follower has responded to a heartbeat since the group became idle. */
   heard = false
-  /** The links say that its node is gone. */
+  /** Whether the peer links report the follower's node as down. */
   down = false
-  /** How long it has not held what the leader held a moment before. */
+  /** The ticks since the follower was last caught up. */
   behindTicks = 0
-  /** It has held that once in this term. */
+  /** Whether the follower has been caught up at least once in this term. */
   wasCaughtUp = false
-  /** It said last that its vote can be counted on. */
+  /** Whether the follower's last acknowledgement reported no amnesia, so that the leader can count on its vote. */
   whole = false
-  /** The newest read round it has answered. */
+  /** The newest ReadIndex round that the follower has confirmed. */
   readRound = 0
 
   constructor (member: MemberId, next: Offset, { inflightBytesMax, inflightMessagesMax }: RaftLimits) {
@@ -49,13 +50,15 @@ export class Progress {
     this.inflights = new Inflights(inflightBytesMax, inflightMessagesMax)
   }
 
-  /** Some time has passed. @param caughtUp  it holds what the leader held a moment before */
+  /** Updates the follower's lag after `ticks` have passed. */
   passed (ticks: number, caughtUp: boolean): void {
     this.behindTicks = caughtUp ? 0 : this.behindTicks + ticks
     this.wasCaughtUp ||= caughtUp
   }
 
-  /** It has been behind for so long; `newTicksMax`: or for so long since this leader's term began. */
+  /**
+   * Whether the follower has been behind for `ticksMax`, or for `newTicksMax` if it has never caught up in this term.
+   */
   lags (ticksMax: number, newTicksMax: number): boolean {
     return this.behindTicks >= (this.wasCaughtUp ? ticksMax : newTicksMax)
   }
@@ -63,7 +66,7 @@ export class Progress {
   becomeProbe (next: Offset): void {
     this.state = 'probe'
     this.next = next
-    // A member that lost what it had (its disk was not synced, as its log is set) holds less than it once said.
+    // A follower whose flush mode does not sync every write may have lost entries that it had acknowledged.
     if (next < this.match) this.match = next
     this.isProbeInFlight = false
     this.inflights.clear()
@@ -82,7 +85,10 @@ export class Progress {
     this.inflights.clear()
   }
 
-  /** @returns whether it is news */
+  /**
+   * Records an acknowledgement.
+   * @returns whether `match` advanced
+   */
   holds (endOffset: Offset): boolean {
     this.inflights.freeUpTo(endOffset)
     if (endOffset <= this.match) return false

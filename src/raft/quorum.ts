@@ -1,9 +1,12 @@
-/** What a set of voters has agreed on, computed from what each of them holds. */
+/** Computes the committed offset from the durable ends of the voters. */
 import { assert } from '../base/assert.ts'
 import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { type Configuration, isJoint } from './configuration.ts'
 
-/** Returns the end below which a majority of `ends` holds everything. 1 to 7 of them, any order, left unmodified. */
+/**
+ * Returns the highest offset that a majority of `ends` has reached. Takes 1 to 7 ends in any order, and does not modify
+ * them.
+ */
 export function quorumEnd (ends: readonly Offset[]): Offset {
   assert(ends.length > 0, 'a quorum needs at least one voter')
   if (ends.length === 1) return ends[0]!
@@ -12,25 +15,26 @@ export function quorumEnd (ends: readonly Offset[]): Offset {
 }
 
 /**
- * Returns the high watermark that the voters' durable ends now allow.
+ * Returns the high watermark that the voters' durable ends allow.
  *
- * An entry of an older term is never committed by counting copies: it becomes visible together with the first
- * entry of this term, so below `termStart` the present mark is returned as it is. A single voter is the exception:
- * no other log can win against its own, so it commits whatever is durable. In joint consensus both sets must agree.
+ * An entry of an older term is never committed by counting replicas. It is committed together with the first entry of
+ * the current term, so until a majority has passed `termStart` the high watermark does not move. A single voter is the
+ * exception: no other log can win an election, so it commits whatever is durable. In joint consensus both sets of
+ * voters must agree.
  *
- * @param durableEnd  end of a voter's durable log, leader included; exclusive
- * @param termStart   first offset of the leader's term; inclusive
- * @param current     present high watermark; exclusive: the first offset that consumers may not read
- * @returns           exclusive offset, never below `current` (a new voter may hold less)
- * @throws AssertionError  no voters: a defect of the caller
+ * @param durableEnd  returns the exclusive end of a voter's durable log, the leader's included
+ * @param termStart   the first offset of the leader's term
+ * @param current     the current high watermark: the first offset that consumers may not read
+ * @returns           an exclusive offset, never below `current` (a new voter may hold less)
+ * @throws AssertionError  if there are no voters, which is a bug in the caller
  *
- * Cost: a sort of at most 7 numbers, once per acknowledgement of a follower; none for a single voter.
+ * Cost: a sort of at most 7 numbers per acknowledgement from a follower; none for a single voter.
  * Source: Ongaro and Ousterhout 2014, section 5.4.2 and figure 8; Ongaro 2014, section 4.3.
  *
  * @example
- * highWatermark(votersOnly([1, 2, 3]), member => [42, 45, 41][member - 1], 38, 39) // 42: two of three hold everything below 42
- * highWatermark(votersOnly([1, 2, 3]), member => [42, 45, 41][member - 1], 43, 39) // 39: offset 41 belongs to an older term
- * highWatermark(votersOnly([1]), () => 42, 43, 39)                                 // 42: a single voter, whatever its term
+ * highWatermark(votersOnly([1, 2, 3]), member => [42, 45, 41][member - 1], 38, 39) // 42: two of three have reached it
+ * highWatermark(votersOnly([1, 2, 3]), member => [42, 45, 41][member - 1], 43, 39) // 39: offset 41 has an older term
+ * highWatermark(votersOnly([1]), () => 42, 43, 39)                                 // 42: a single voter, in any term
  */
 export function highWatermark (
   configuration: Configuration,

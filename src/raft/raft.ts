@@ -1,19 +1,23 @@
 /**
- * One member of a Raft group: a machine without clock, disk, network or chance of its own. What happens comes in as calls
- * (a message, a tick, an append that became durable), what is to be done goes out through {@link RaftPort}.
+ * One member of a Raft group, as a state machine without its own clock, disk, network or randomness. Events arrive as
+ * method calls (a message, a tick, an append that became durable), and effects leave through {@link RaftPort}.
  *
  * ```
  *                 election timeout            majority would vote            majority votes
  *   follower ----------------------> pre-candidate ----------------> candidate -----------> leader
  *      ^  ^                               |                              |                    |
  *      |  +------- a leader, a newer term +------------------------------+                    |
- *      +--------------------- a newer term, no quorum in reach, its log was cut --------------+
+ *      +--------------------- a newer term, no quorum in reach, log truncated ----------------+
  * ```
- * Offsets are indexes: a batch is one entry that spans several. Whatever depends on term or vote being durable is held until it is.
- * A message may be late, doubled, reordered or lost: an older term makes it void, and within a term acknowledgements only
- * ever claim more, while what does not fit is answered with where the log here ends.
+ * Offsets are the Raft indexes, and a batch is one entry that spans several. Messages that depend on the term or vote
+ * are held until both are durable.
  *
- * Source: Ongaro and Ousterhout 2014; Ongaro 2014 (pre-vote 9.6, transfer 3.10, read index 6.4, joint consensus 4.3, campaigns of who is removed 4.2.2).
+ * Messages may be delayed, duplicated, reordered or lost. A message of an older term is rejected. Within a term
+ * acknowledged offsets only grow, and a follower rejects an append that does not match with a hint about where its own
+ * log ends.
+ *
+ * Source: Ongaro and Ousterhout 2014; Ongaro 2014 (pre-vote 9.6, leadership transfer 3.10, ReadIndex 6.4, joint
+ * consensus 4.3, campaigns of removed members 4.2.2).
  */
 import { assert } from '../base/assert.ts'
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
@@ -30,7 +34,10 @@ import type { Heartbeat, PreVote, PreVoted, RaftMessage, Vote, Voted } from './m
 import type { RaftLimits, RaftOptions, RaftTiming } from './options.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 
-/** After so many election timeouts in a row without a leader also who has a full disk stands for election: others with room had their chance. */
+/**
+ * A member with a full disk campaigns only after this many consecutive election timeouts without a leader, so that
+ * members with free space go first.
+ */
 const fullTimeouts = 3
 
 export class Raft implements Member {
@@ -42,30 +49,37 @@ export class Raft implements Member {
   readonly limits: RaftLimits
 
   role: Role = 'follower'
-  /** Of this term, as far as it is known; 0: nobody. */
+  /** The leader of the current term; 0 if none is known. */
   leader: MemberId = noMember
-  /** Exclusive. */
+  /** The exclusive end of the committed entries. */
   highWatermark: Offset
-  /** Who is to be in the group, as the controller means it: whom a member that knows nobody calls out to. */
+  /**
+   * The members that the controller intends for the group. A member contacts them if it has amnesia or if its own
+   * configuration does not list it.
+   */
   intendedMembers: readonly MemberId[]
   /**
-   * The other voter of a group that is certain to have two; 0: it has not. All that was committed was on both disks, so who
-   * has surely lost its log votes for the other one. Not for anybody else: who left the group before may lack some of it.
+   * The other voter, if the group is certain to have exactly two; otherwise 0. Two voters commit only entries that are
+   * on both disks, so a voter that has surely lost its log may vote for the other one. It votes for no third replica,
+   * because a former member may lack committed entries.
    */
   otherOfTwo: MemberId = noMember
-  /** Nothing happens in the group: no ticks are needed until something does. See docs/internals/raft.md. */
+  /** Whether the group is asleep: it is idle and needs no ticks until something happens. See docs/internals/raft.md. */
   quiescent = false
 
   readonly #hardState: HardState
   readonly #follower = new Follower(this)
   #leading: Leader | undefined
-  /** In ticks: since the last word of the leader, or since the election began. */
+  /** The ticks since the leader's last message, or since the election began. */
   #elapsed = 0
   #timeout = 0
   readonly #candidacy = new Candidacy(this)
-  /** Nodes that the links call gone. A message from one does not change that: it may have been sent before. */
+  /**
+   * The members that the peer links report as down. A message from one does not clear this, as it may predate the
+   * report.
+   */
   readonly #down = new Set<MemberId>()
-  /** Election timeouts in a row in which it could not lead, and heard nobody who does. */
+  /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
   #leaderlessTimeouts = 0
   readonly #amnesia: Amnesia
 
@@ -85,7 +99,7 @@ export class Raft implements Member {
     this.#drawTimeout()
   }
 
-  // ---- what is asked of it
+  // ---- queries
 
   get term (): Term {
     return this.#hardState.term
@@ -95,12 +109,12 @@ export class Raft implements Member {
     return this.#hardState.vote
   }
 
-  /** Its part as leader; undefined while it is none. */
+  /** The leader's state; undefined unless this member leads. */
   get leading (): Leader | undefined {
     return this.#leading
   }
 
-  /** The present high watermark was learnt in the present term: what an earlier leader committed is below it. */
+  /** Whether the high watermark was learned in the current term, and so covers all commits of earlier leaders. */
   get established (): boolean {
     return this.#leading !== undefined ? this.#leading.established : this.#follower.established
   }
@@ -109,14 +123,14 @@ export class Raft implements Member {
     return isOnlyVoter(this.configurations.current, this.self)
   }
 
-  /** Batches may be appended here now. */
+  /** Whether this member leads and can append batches now. */
   get canAppend (): boolean {
     return this.#leading !== undefined && this.#leading.transferee === noMember && this.log.writable
   }
 
-  // ---- what happens
+  // ---- events
 
-  /** One unit of the Raft clock has passed. */
+  /** Advances the Raft clock by one tick. */
   tick (): void {
     if (this.quiescent) return
     this.#amnesia.tick(this.configurations.current, this.intendedMembers, this.log)
@@ -124,7 +138,7 @@ export class Raft implements Member {
       this.#leading.tick()
       return
     }
-    // Until its term and vote are on disk it can say nothing.
+    // The election timer pauses while term and vote are being saved, because the member cannot send anything meanwhile.
     if (this.#hardState.isUnsaved) return
     this.#elapsed++
     if (this.#elapsed >= this.#timeout) {
@@ -133,14 +147,17 @@ export class Raft implements Member {
     } else if (this.role !== 'follower' && this.#elapsed % this.timing.heartbeatTicks === 0) this.#candidacy.ask()
   }
 
-  /** Begins an election: in a group of several voters by asking first whether it could be won. */
+  /** Starts an election. In a group with several voters it begins with a pre-vote. */
   campaign (): void {
     if (this.role === 'leader' || !this.#mayLead) return
     this.wake()
     this.#beginElection(this.isOnlyVoter ? 'candidate' : 'pre-candidate', false)
   }
 
-  /** The first to try in a new group, or the one that led before a restart: whoever asks at once spares all others their timeout. */
+  /**
+   * Campaigns at the next tick, which spares the group an election timeout. Meant for the preferred leader of a new
+   * group, and for the member that led before a restart.
+   */
   campaignSoon (): void {
     if (this.role === 'follower' && this.leader === noMember) this.#timeout = this.#elapsed + 1
   }
@@ -151,11 +168,12 @@ export class Raft implements Member {
     if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
     if (message.term < this.term) return this.#rejectOldTerm(message)
-    // A follower that sleeps is woken by its leader alone, or by a newer term: by a late vote it would wait for heartbeats that a leader asleep does not send.
+    // Only its leader or a newer term may wake a sleeping follower. Woken by a late vote, it would wait for heartbeats
+    // that the sleeping leader does not send.
     if (this.#leading !== undefined) this.wake()
     const tentative = message.kind === 'pre-voted' && message.granted
     if (message.term > this.term && !tentative) {
-      // The vote is saved together with the term: one write.
+      // Save the vote together with the term, in one write.
       const vote = message.kind === 'vote' && this.#mayVoteFor(message) && this.#isUpToDate(message)
         ? message.from
         : noMember
@@ -189,57 +207,61 @@ export class Raft implements Member {
     }
   }
 
-  /** Term and vote as given to {@link RaftPort.persist} are on disk. */
+  /** Reports that the term and vote given to {@link RaftPort.persist} are on disk. */
   persisted (term: Term, vote: MemberId): void {
     if (!this.#hardState.saved(term, vote) || vote !== this.self) return
     this.#candidacy.voteSaved()
     this.#countElection()
   }
 
-  /** The log here has grown by the leader's own appends. */
+  /** Reports that the leader has appended to its own log. */
   appended (): void {
     if (this.#leading === undefined) return
     this.wake()
     this.#leading.replicate()
   }
 
-  /** More of the log is durable. */
+  /** Reports that the log's durable end has advanced. */
   durable (): void {
     if (this.#leading !== undefined) this.#leading.advance()
     else this.#follower.acknowledge()
   }
 
-  /** The log lost its end: by {@link RaftPort.truncate}, or because the disk failed. */
+  /** Reports that the log was truncated, by {@link RaftPort.truncate} or after a disk failure. */
   cut (): void {
-    // Who sleeps lacks something now: the leader is to hear of it.
+    // A sleeping member now lacks entries, and must wake so that the leader finds out.
     this.wake()
     this.configurations.truncate(this.log.endOffset)
     this.#follower.cut()
-    // A leader may not go on in its term: two different batches could stand at one (offset, term). Nor may who wants to lead:
-    // it was, or will be, voted for because of what is gone.
+    // A leader must not continue in its term, or two different batches could get the same offset and term. A candidate
+    // must step down too, because its votes were or will be granted for a log that it no longer has.
     if (this.#leading !== undefined) this.#leading.stepAside()
     else if (this.role !== 'follower') this.becomeFollower(this.term, noMember)
-    // A leader may have committed what only others hold; and unless each write is synced, what was committed may be lost here.
+    // Committed entries may be gone from this log: a leader can commit before its own write is durable, and some flush
+    // modes do not sync every write.
     this.highWatermark = Math.min(this.highWatermark, this.log.endOffset) as Offset
   }
 
-  /** The log was begun anew, as {@link RaftPort.reset} said. */
+  /** Reports that {@link RaftPort.reset} has completed. */
   wasReset (): void {
     this.#follower.wasReset()
   }
 
-  /** What {@link RaftPort.load} asked for; `undefined` when it could not be read. */
+  /** Delivers the result of {@link RaftPort.load}. `pieces` is undefined if the batches could not be read. */
   loaded (to: MemberId, offset: Offset, endOffset: Offset, pieces: readonly Uint8Array[] | undefined): void {
     this.#leading?.loaded(to, offset, endOffset, pieces)
   }
 
-  /** A control batch with a configuration is in the log at `offset`. */
+  /** Reports that a configuration was appended to the log. */
   configured (): void {
     this.wake()
     this.#leading?.configured()
   }
 
-  /** The links say that a node is gone, or there again. Only a hint: it makes waiting shorter, and decides nothing. */
+  /**
+   * Reports that the peer links see a node as down, or as up again. This is only a hint: it shortens waits, and safety
+   * does not depend on it.
+   */
   peerStatus (member: MemberId, up: boolean): void {
     if (up) this.#down.delete(member)
     else this.#down.add(member)
@@ -255,7 +277,7 @@ export class Raft implements Member {
     }
   }
 
-  // ---- what leader and follower share
+  // ---- shared by leader and follower
 
   send (message: RaftMessage): void {
     this.#hardState.send(message)
@@ -271,7 +293,7 @@ export class Raft implements Member {
     this.#drawTimeout()
   }
 
-  /** Something happens: the clock of this group runs again. */
+  /** Restarts the clock of a sleeping group. */
   wake (): void {
     this.quiescent = false
   }
@@ -287,13 +309,13 @@ export class Raft implements Member {
     this.configurations.commit(end)
   }
 
-  /** Some of what was acknowledged here is lost: see `amnesia`, `maybe`. */
+  /** Starts amnesia of the kind `maybe`, because the log has lost acknowledged entries. */
   forget (): void {
     this.#amnesia.begin()
     this.#follower.forget()
   }
 
-  /** This voter holds everything that was committed when it began to listen: it may vote again. */
+  /** Ends amnesia, because this voter holds everything that was committed when it began to listen to the leader. */
   caughtUp (): void {
     this.#amnesia.end()
   }
@@ -309,23 +331,31 @@ export class Raft implements Member {
   // ---- elections
 
   /**
-   * Also who is no voter any more, while that is not known to be committed: its log may be the longest, and those who do not have its
-   * end yet need its vote. It counts for nothing in its own election.
+   * Whether this member may campaign. A removed voter still may until its removal is known to be committed: its log may
+   * be the longest, and members that lack the removal still need its vote. It does not count itself in its own
+   * election.
    */
   get #mayLead (): boolean {
     return this.#canLead && !this.amnesia && !this.#amnesia.yields &&
       this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))
   }
 
-  /** Its log takes batches; or nobody's seems to, and with a leader there are at least reads. */
+  /**
+   * Whether the log allows this member to lead. It must be writable, unless all disks seem to be full: then a leader
+   * can at least serve reads.
+   */
   get #canLead (): boolean {
     return this.log.writable || (this.log.full && this.#leaderlessTimeouts >= fullTimeouts)
   }
 
   /**
-   * Who is no member by its own log may have been one before, with a log that it gave up: somebody who has heard of neither
-   * would count its vote, and it no longer knows what it once acknowledged. Once its log says that it is one again, it holds that too.
-   * While what removes it is not known to be committed its vote is still needed.
+   * Whether this member may vote for the candidate at all, before their logs are compared.
+   *
+   * A replica whose own log does not list it as a member never votes. It may have been a member before and deleted that
+   * log. A candidate that missed the removal would count its vote, although it has forgotten what it acknowledged. Once
+   * its log lists it again, it also holds those entries again.
+   *
+   * A member whose removal is not known to be committed does vote, because its vote may still be needed.
    */
   #mayVoteFor (candidate: PreVote | Vote): boolean {
     if (this.#amnesia.isSure && candidate.from === this.otherOfTwo) return true
@@ -333,7 +363,7 @@ export class Raft implements Member {
       this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
   }
 
-  /** A leader is there: who asks for votes now was only cut off from it. */
+  /** Whether a leader is known to be alive. If so, a member that requests votes has merely lost contact with it. */
   get #hearsFromLeader (): boolean {
     return this.timing.checkQuorum && this.leader !== noMember &&
       (this.role === 'leader' || this.#elapsed < this.timing.electionTicks)
@@ -344,7 +374,8 @@ export class Raft implements Member {
   }
 
   #remember (term: Term, vote: MemberId): void {
-    // What an earlier leader's word made of the log here says nothing about the next one's, also where this member raises the term.
+    // Entries verified against an earlier leader may not match the next leader's, even if this member raises the term
+    // itself.
     if (term > this.term) this.#follower.begin()
     this.#hardState.remember(term, vote)
   }
@@ -365,8 +396,9 @@ export class Raft implements Member {
   }
 
   /**
-   * Who may not lead (a learner, a voter with amnesia, one whose disk is full) and hears nothing asks all the same, with a log that
-   * nobody votes for: a leader that sleeps answers with a heartbeat, and voters that sleep learn that this one leads no more.
+   * Sends pre-votes that claim an empty log, without campaigning. A member that may not lead (a learner, or a voter
+   * with amnesia or a full disk) does this when it hears no leader. A sleeping leader responds with a heartbeat, and
+   * sleeping followers of this member learn that it no longer leads.
    */
   #callOut (): void {
     this.#leaderlessTimeouts++
@@ -376,7 +408,7 @@ export class Raft implements Member {
     const known = membersOf(this.configurations.current)
     const members = known.includes(this.self) ? known : this.intendedMembers
     if (!members.includes(this.self)) return
-    // Amnesia waits for a word of everybody who may have a vote, also of those who do not know this member.
+    // The amnesia timeout needs to hear from every possible voter, including those that do not know this member.
     for (const to of this.amnesia ? new Set([...members, ...this.intendedMembers]) : members) {
       if (to !== this.self) {
         this.send({
@@ -397,22 +429,23 @@ export class Raft implements Member {
   }
 
   #respondToPreVote (message: PreVote): void {
-    // Who may not lead calls out with an empty log.
+    // A pre-vote with an empty log comes from a member that may not lead, so the sender does not count as a candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
-    // The group sleeps here and not there: a word of the leader puts that right.
+    // The sender is awake while this leader may be asleep. The next heartbeat stops the sender's campaign.
     if (this.#leading?.progress.has(message.from) === true) this.wake()
     if (message.term > this.term) {
       if (message.from === this.leader) {
-        // It restarted or gave up, and leads no more: nobody must sleep on in the belief that it does.
+        // The leader has restarted or stepped down. Its followers must not keep sleeping as if it still led.
         this.wake()
         this.leader = noMember
       } else if (this.#hearsFromLeader) return
     }
-    // Of two that ask at the same moment, with the same log, one lets the other win: else both stand, and neither is elected.
+    // If two members start a pre-vote at the same time with equal logs, the lower id wins. Otherwise both would become
+    // candidates and split the vote.
     const isFirst = this.role === 'pre-candidate' && this.#elapsed < this.timing.heartbeatTicks &&
       this.self < message.from && !isLonger(message, this.log)
     const granted = message.term > this.term && !isFirst && this.#mayVoteFor(message) && this.#isUpToDate(message)
-    // A refusal carries the term here, so that who lags behind catches up with it.
+    // A rejection carries this member's term, so that a sender with an older term catches up.
     this.send({
       kind: 'pre-voted',
       from: this.self,
@@ -447,7 +480,7 @@ export class Raft implements Member {
       case 'electable':
         this.#beginElection('candidate', false)
         break
-      // The next try comes with the timeout, or from somebody else.
+      // The member retries after its election timeout, unless another member campaigns first.
       case 'lost':
         this.#follow(noMember)
     }
@@ -468,11 +501,11 @@ export class Raft implements Member {
     this.#leading.begin()
   }
 
-  // ---- words of others
+  // ---- messages from other members
 
   #rejectOldTerm (message: RaftMessage): void {
     switch (message.kind) {
-      // Who leads or wants to lead in an older term learns of the newer one.
+      // Tell a leader or candidate of an older term about the current term.
       case 'append-entries':
       case 'heartbeat':
       case 'reset-log':
@@ -506,13 +539,14 @@ export class Raft implements Member {
   }
 
   #heartbeat (message: Heartbeat): void {
-    // The links report a lost leader once. If that report has overtaken this message, nothing would end the sleep.
+    // The peer links report a leader as down only once. If that report overtook this heartbeat, nothing would wake the
+    // follower again.
     const heartbeat = message.quiesce && this.isDown(message.from) ? { ...message, quiesce: false } : message
     if (!this.#follower.heartbeat(heartbeat)) this.wake()
     else this.sleep()
   }
 
-  /** For a log line: who is in the group, and in which way. */
+  /** Describes the member's state and its group's configuration, for a log line. */
   toString (): string {
     const { voters, outgoing, learners } = this.configurations.current
     const joint = isJoint(this.configurations.current) ? ` out ${outgoing.join(',')}` : ''

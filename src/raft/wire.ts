@@ -1,21 +1,24 @@
 /**
- * Raft messages as bytes, for connections between brokers and for rings between threads: a fixed header, then raw bytes.
- * Numbers are little-endian (what the machines do); offsets and read rounds are float64, exact for safe integers.
+ * Encodes Raft messages for connections between brokers and for rings between threads: a fixed header, then raw bytes.
+ * Numbers are little-endian, the hosts' native order. Offsets and ReadIndex rounds are float64, which is exact for safe
+ * integers.
  *
  * ```
  *  0 code u8 | 1 flag u8 | 2 round u16, or zero | 4 from i32 | 8 to i32 | 12 term i32, then by kind:
  *
- *  pre-vote, vote       16 endOffset f64     | 24 lastTerm i32                            round (pre-vote); flag: transfer (vote)
- *  pre-voted, voted                                                                       round (pre-voted); flag: granted
- *  append-entries       16 offset f64        | 24 highWatermark f64 | 32 endOffset f64    | 40 previousTerm i32 | 44 entryTerm i32
- *                       48 pieces u32        | 52 bytes of each piece u32 … | pieces …
- *  entries-appended     16 endOffset f64     | 24 offset f64        | 32 hintTerm i32     flag: 1 rejected, 2 amnesia
- *  heartbeat            16 highWatermark f64 | 24 sentEnd f64       | 32 readRound f64    flag: quiesce
- *  heartbeat-response   16 sentEnd f64       | 24 endOffset f64     | 32 readRound f64
- *  reset-log            16 offset f64        | 24 highWatermark f64 | 32 previousTerm i32 | 36 state …
+ *  pre-vote            16 endOffset f64     | 24 lastTerm i32                              uses round
+ *  vote                16 endOffset f64     | 24 lastTerm i32                              flag: transfer
+ *  pre-voted                                                                               uses round; flag: granted
+ *  voted                                                                                   flag: granted
+ *  append-entries      16 offset f64        | 24 highWatermark f64 | 32 endOffset f64    | 40 previousTerm i32
+ *                      44 entryTerm i32     | 48 pieces u32        | 52 bytes of each piece u32 … | pieces …
+ *  entries-appended    16 endOffset f64     | 24 offset f64        | 32 hintTerm i32       flag: 1 rejected, 2 amnesia
+ *  heartbeat           16 highWatermark f64 | 24 sentEnd f64       | 32 readRound f64      flag: quiesce
+ *  heartbeat-response  16 sentEnd f64       | 24 endOffset f64     | 32 readRound f64
+ *  reset-log           16 offset f64        | 24 highWatermark f64 | 32 previousTerm i32 | 36 state …
  *  timeout-now
  * ```
- * What was read is whole and in range, or nothing was read: bytes from another machine may be anything.
+ * Bytes from another machine are untrusted, so the decoder returns only messages that are complete and in range.
  */
 import { assert } from '../base/assert.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
@@ -35,14 +38,16 @@ const Code = {
 } as const satisfies Record<RaftMessage['kind'], number>
 
 const headerBytes = 16
-/** By code: bytes of the message without its pieces or state; and the largest flag that means something in it. */
+/** Indexed by code: the size of a message without its pieces or state, and its largest valid flag. */
 const fixedBytes = [0, 28, 16, 28, 16, 52, 36, 40, 40, 36, 16]
 const flagMax = [0, 0, 1, 1, 1, 0, 2, 1, 0, 0, 0]
 
-/** What one `append-entries` may hold. A leader sends some MiB at a time, and a batch takes at least 61 bytes. */
+/**
+ * The limit on pieces in one `append-entries`. A leader sends a few MiB at a time, and a batch takes at least 61 bytes.
+ */
 const piecesMax = 1 << 20
 
-/** Exact bytes that {@link writeRaftMessage} will write. */
+/** Returns the exact number of bytes that {@link writeRaftMessage} will write. */
 export function raftMessageBytes (message: RaftMessage): number {
   const fixed = fixedBytes[Code[message.kind]]!
   if (message.kind === 'append-entries') {
@@ -54,10 +59,10 @@ export function raftMessageBytes (message: RaftMessage): number {
 }
 
 /**
- * Writes a message at `offset`: the one copy of its bytes on the way to another broker or thread.
+ * Writes a message at `offset`. This is the only copy of its bytes on the way to another broker or thread.
  *
- * @param view  of the same memory as `bytes`
- * @returns where the message ends
+ * @param view  a view of the same memory as `bytes`
+ * @returns the position after the message
  */
 export function writeRaftMessage (message: RaftMessage, bytes: Uint8Array, view: DataView, offset: number): number {
   const code = Code[message.kind]
@@ -142,8 +147,8 @@ function writeEntries (message: AppendEntries, bytes: Uint8Array, view: DataView
 /**
  * Reads the message that fills `bytes[start..end)`. Its byte fields are views of `bytes`.
  *
- * @param view  of the same memory as `bytes`
- * @returns undefined: this is no message, or not a whole one
+ * @param view  a view of the same memory as `bytes`
+ * @returns undefined if the bytes are not a complete, valid message
  */
 export function readRaftMessage (
   bytes: Uint8Array,
@@ -270,16 +275,16 @@ function readPieces (bytes: Uint8Array, view: DataView, start: number, end: numb
   return at === end ? pieces : undefined
 }
 
-/** The fields that are float64 here: counted from 0, and exact. */
+/** Whether a float64 field holds a non-negative safe integer. */
 function isOffset (value: number): boolean {
   return value >= 0 && Number.isSafeInteger(value)
 }
 
-/** A group's key: 16 bytes of topic id, the partition as int32. */
+/** The size of a group key: 16 bytes of topic id, then the partition as int32. */
 export const groupKeyBytes = 20
 const keyPattern = /^[0-9a-f]{32}-(0|[1-9]\d{0,9})$/
 
-/** @throws AssertionError  it is no key: a defect, as keys come from our own metadata */
+/** @throws AssertionError  if the key is malformed, which is a bug, since keys come from the broker's own metadata */
 export function writeGroupKey (group: RaftGroupKey, bytes: Uint8Array, view: DataView, offset: number): void {
   assert(keyPattern.test(group), 'a group key is 32 hex digits and a partition')
   for (let i = 0; i < 16; i++) bytes[offset + i] = parseInt(group.slice(2 * i, 2 * i + 2), 16)

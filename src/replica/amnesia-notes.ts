@@ -1,8 +1,9 @@
 /**
- * Notes that a log lost something that was acknowledged (`surely`), or may have (`maybe`), and was not made whole again by the other
- * replicas yet; or that it is to be given up (`diverged`). They are empty files beside the log's folder: what is removed with it would be
- * forgotten too soon. Beside them stands the folder of a damaged log that was given up: until the log is whole again it may be the last
- * copy of something.
+ * The marker files ("notes") that record a log's amnesia. A note says that the log has lost (`surely`) or may have lost
+ * (`maybe`) acknowledged entries and has not caught up yet, or that it must be discarded (`diverged`).
+ *
+ * Notes are empty files next to the log's folder, so that they survive its removal. The folder of a discarded, damaged
+ * log is kept there too until the new log has caught up, because it may hold the last copy of some entries.
  */
 import { dirname } from 'node:path'
 import type { Effect, Message } from '../base/effect.ts'
@@ -12,23 +13,23 @@ export type AmnesiaNote = 'surely' | 'maybe'
 
 const endings = { surely: 'lost', maybe: 'unsure' } as const
 
-/** What {@link AmnesiaNotes.begun} came to. */
+/** The result of {@link AmnesiaNotes.begun}. */
 export interface AmnesiaBegun extends Message {
   readonly kind: 'amnesia-begun'
-  /** False: the disk did not take it. */
+  /** False if the note could not be written. */
   readonly noted: boolean
 }
 
-/** What {@link AmnesiaNotes.diverged} came to. */
+/** The result of {@link AmnesiaNotes.diverged}. */
 export interface LogDiverged extends Message {
   readonly kind: 'log-diverged'
   readonly noted: boolean
 }
 
-/** What {@link AmnesiaNotes.over} came to. */
+/** The result of {@link AmnesiaNotes.over}. */
 export interface AmnesiaOver extends Message {
   readonly kind: 'amnesia-over'
-  /** False: the disk did not take it, and the note still stands. */
+  /** False if the removal failed, so that the note may still exist. */
   readonly noted: boolean
 }
 
@@ -36,12 +37,12 @@ export class AmnesiaNotes {
   readonly #disk: Disk
   readonly #directory: string
   readonly #onError: (error: unknown) => void
-  /** One change after the other: a note that is taken back must not come after that. */
+  /** Serializes the changes, so that the write of a note cannot finish after its removal. */
   #last: Promise<void> = Promise.resolve()
 
   /**
-   * @param directory  the log's
-   * @param onError    a change that nobody waits for failed
+   * @param directory  the log's folder
+   * @param onError    called when a background change fails
    */
   constructor (disk: Disk, directory: string, onError: (error: unknown) => void) {
     this.#disk = disk
@@ -56,7 +57,7 @@ export class AmnesiaNotes {
     return undefined
   }
 
-  /** Durable when this returns. */
+  /** Writes a note, which is durable when the promise resolves. */
   async write (note: AmnesiaNote): Promise<void> {
     await this.#create(this.#path(note))
   }
@@ -67,27 +68,27 @@ export class AmnesiaNotes {
     await this.#disk.syncFolder(dirname(this.#directory))
   }
 
-  /** Durable with the next sync of the folder. */
+  /** Removes all notes and the damaged log. The removal becomes durable with the next sync of the folder. */
   async remove (): Promise<void> {
-    // The note goes last: while there is a damaged log from before, the one in its place counts as not whole.
+    // The notes go last: as long as the damaged log exists, its replacement must count as incomplete.
     await this.#disk.removeFolder(this.damagedDirectory)
     await this.#disk.remove(this.#path('surely'))
     await this.#disk.remove(this.#path('maybe'))
     await this.#disk.remove(this.#divergedPath)
   }
 
-  /** Where a damaged log that was given up waits. */
+  /** The folder in which a discarded, damaged log is kept. */
   get damagedDirectory (): string {
     return `${this.#directory}.damaged`
   }
 
-  /** Something may be lost from now on. */
+  /** Records that the log may have lost entries. Posts {@link AmnesiaBegun}. */
   readonly begun: Effect = {
     run: post =>
       this.#next(async () => await this.write('maybe'), noted => post({ kind: 'amnesia-begun', noted } as AmnesiaBegun))
   }
 
-  /** The log contradicts what its group has, and is to be given up. Posts `log-diverged` once that is durable. */
+  /** Records that the log conflicts with the group's log and must be discarded. Posts {@link LogDiverged}. */
   readonly diverged: Effect = {
     run: post =>
       this.#next(
@@ -100,12 +101,15 @@ export class AmnesiaNotes {
     return await this.#disk.stat(this.#divergedPath) !== undefined
   }
 
-  /** The log was given up. Durable with the next sync of the folder: given up twice it is gone no less. */
+  /**
+   * Removes the `diverged` note after the log was discarded. The removal is not synced here, because discarding the log
+   * twice is harmless.
+   */
   async removeDiverged (): Promise<void> {
     await this.#disk.remove(this.#divergedPath)
   }
 
-  /** The log is whole again. Posts {@link AmnesiaOver}. */
+  /** Removes the notes because the log has caught up. Posts {@link AmnesiaOver}. */
   readonly over: Effect = {
     run: post =>
       this.#next(async () => {
@@ -114,7 +118,7 @@ export class AmnesiaNotes {
       }, noted => post({ kind: 'amnesia-over', noted } as AmnesiaOver))
   }
 
-  /** Resolves when no change is under way. */
+  /** Resolves when no change is in flight. */
   async settled (): Promise<void> {
     await this.#last
   }

@@ -1,6 +1,6 @@
 /**
- * What a replica's log has lost, or may have, and what is noted of that on disk: the next start would not know it by itself. Notes that
- * the disk does not take are written again, as long as they are true.
+ * Keeps a replica's amnesia recorded on disk, because the next start could not detect the loss otherwise. If writing or
+ * removing a note fails, the change is retried for as long as it still applies.
  */
 import type { Effect, Message } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -23,13 +23,13 @@ export interface AmnesiaEffects {
 
 export class ReplicaAmnesia {
   readonly #notes: AmnesiaEffects | undefined
-  /** It has lost, or may have, what it once acknowledged, and does not hold it again yet. */
+  /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
   lasts: boolean
-  /** A note on disk says so, or did a moment ago. */
+  /** Whether a note is on disk, or is being written or removed. */
   noted: boolean
   #divergedAt: Offset | undefined
 
-  /** @param notes  undefined: nothing is noted anywhere */
+  /** @param notes  undefined if amnesia is not recorded on disk */
   constructor (notes: AmnesiaEffects | undefined, lasts: boolean, noted: boolean) {
     this.#notes = notes
     this.lasts = lasts
@@ -42,16 +42,17 @@ export class ReplicaAmnesia {
     if (this.#notes !== undefined) out.effect(this.#notes.begun)
   }
 
-  /** It holds again what the others do. */
+  /** Ends amnesia and removes its note. */
   end (out: Outbox): void {
     this.lasts = false
     if (this.noted) out.effect(this.#notes!.over)
   }
 
   /**
-   * From `offset` on the leader has something else than what was committed here. Where not every write is synced, a majority may have
-   * lost that at once. What goes on is theirs: this log is given up, and comes again from them.
-   * @throws when there are no notes by which the next start would know
+   * Handles a leader whose log conflicts at `offset` with entries that this replica holds as committed. Unless every
+   * write is synced, a majority may have lost those entries together. The majority's history wins: this replica
+   * discards its log and replicates the leader's.
+   * @throws if there are no notes, so that the next start could not know to discard the log
    */
   diverge (offset: Offset, out: Outbox): void {
     if (this.#notes === undefined) {
@@ -61,14 +62,14 @@ export class ReplicaAmnesia {
     this.#divergedAt = offset
   }
 
-  /** @throws when the log is to be given up: the actor is restarted, and begins anew */
+  /** @throws when the log must be discarded, so that the actor restarts with an empty log */
   handle (message: AmnesiaMessage, out: Outbox): void {
     switch (message.kind) {
       case 'amnesia-begun':
         if (!message.noted && this.lasts) out.timer(noteRetryMs, noteAgain)
         break
       case 'amnesia-over':
-        // It may have forgotten again meanwhile.
+        // Amnesia may have begun again meanwhile.
         if (this.lasts) break
         if (message.noted) this.noted = false
         else out.timer(noteRetryMs, noteAgain)

@@ -1,4 +1,4 @@
-/** What a leader tells the controller: that it leads, and how its group is; once in each term, and whenever that has changed. */
+/** Reports a leader and the state of its group to the controller, once per term and after every change. */
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
@@ -13,27 +13,30 @@ export interface AnnouncementsOptions {
 
 export class Announcements {
   readonly #options: AnnouncementsOptions
-  /** What was told last. */
+  /** A summary of the last report. */
   #lastSent = ''
   #version = -1
-  /** Voters, the leader too, as of the last look. */
+  /** The number of in-sync voters at the last check, the leader included. */
   inSyncCount = 0
-  /** The newest term that was told; 0: none. */
+  /** The newest term that was reported; 0 if none was. */
   term = 0
-  /** Of the newest assignment; -1: none came yet. */
+  /** The generation of the newest assignment; -1 until one arrives. */
   generation = -1
 
   constructor (options: AnnouncementsOptions) {
     this.#options = options
   }
 
-  /** Term or group are others than when it was told last. */
+  /** Whether the term or the configuration has changed since the last report. */
   get isDue (): boolean {
     const { replica } = this.#options
     return replica.term !== this.term || replica.state.configurations.version !== this.#version
   }
 
-  /** Leader only. @param again  also if it is what was told last */
+  /**
+   * Sends a report if anything has changed. Only the leader may call this.
+   * @param again  whether to send the report even if it equals the last one
+   */
   tell (again: boolean, out: Outbox): void {
     const { replica, controller, topicId, partition } = this.#options
     const { generation } = this

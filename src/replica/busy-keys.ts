@@ -1,12 +1,13 @@
 /**
- * Lets a coordinator change one thing at a time. While the entries of a key's step wait for their commit, what comes for that key waits here,
- * in order.
+ * Serializes a coordinator's changes per key. While the entries of a key's step wait to be committed, further requests
+ * for that key queue here in arrival order.
  *
  * ```
- *   request ──▶ isBusy? ── no ──▶ its step ──▶ decide ── committed ──▶ next ──▶ take, take, … until one of them makes the key busy again
+ *   request ──▶ isBusy? ── no ──▶ its step ──▶ decide ── committed ──▶ next ──▶ take … until the key is busy again
  *                  └─ yes ─▶ wait
  * ```
- * A key may also be paused for what no entry of its own decides. Steps that only add to one another may be under way at once.
+ * A key can also be paused for work that writes no entry of its own. Steps that do not conflict may be in flight
+ * together.
  */
 import { assert } from '../base/assert.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -14,9 +15,9 @@ import type { Decided } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'
 
 interface Line<Request> {
-  /** That are under way; a pause counts as one. */
+  /** The number of steps in flight. A pause counts as one. */
   steps: number
-  /** When the newest of them was decided. */
+  /** The time at which the newest step began. */
   busySince: number
   readonly waiting: Request[]
 }
@@ -25,27 +26,30 @@ export class BusyKeys<Entry, Request> {
   readonly #decisions: Decisions<Entry>
   readonly #waitingMax: number
   readonly #lines = new Map<string, Line<Request>>()
-  /** For each step that is committed, whose it was. */
+  /** The key of each step that has completed and that {@link next} has not returned yet. */
   readonly #committed: string[] = []
   #waitingCount = 0
 
-  /** @param waitingMax  requests that may wait, for all keys together */
+  /** @param waitingMax  the limit on waiting requests, across all keys */
   constructor (decisions: Decisions<Entry>, waitingMax: number) {
     this.#decisions = decisions
     this.#waitingMax = waitingMax
   }
 
-  /** A step is under way: requests have to {@link wait}. */
+  /** Whether a step is in flight for the key, so that requests must {@link wait}. */
   isBusy (key: string): boolean {
     return (this.#lines.get(key)?.steps ?? 0) > 0
   }
 
-  /** Requests wait. */
+  /** Whether any request is waiting for the key. */
   isAwaited (key: string): boolean {
     return (this.#lines.get(key)?.waiting.length ?? 0) > 0
   }
 
-  /** The key is busy until this is committed, and until {@link next} gives it out. If it is lost, the coordinator ends. */
+  /**
+   * Proposes the entries, and keeps the key busy until they are committed and {@link next} has returned it. If the
+   * commit fails the key stays busy, because the coordinator then ends.
+   */
   decide (key: string, entries: readonly Entry[], decided: Decided, out: Outbox, now: number): void {
     this.pause(key, now)
     this.#decisions.decide(entries, (committed, out) => {
@@ -54,7 +58,7 @@ export class BusyKeys<Entry, Request> {
     }, out)
   }
 
-  /** The key is busy until it is told to {@link resume}. */
+  /** Keeps the key busy until {@link resume} is called and {@link next} has returned it. */
   pause (key: string, now: number): void {
     const line = this.#lines.get(key) ?? { steps: 0, busySince: now, waiting: [] }
     line.steps++
@@ -66,12 +70,12 @@ export class BusyKeys<Entry, Request> {
     this.#committed.push(key)
   }
 
-  /** Nothing more may {@link wait}. */
+  /** Whether the limit is reached, so that no further request may {@link wait}. */
   get isFull (): boolean {
     return this.#waitingCount >= this.#waitingMax
   }
 
-  /** @param isFirst  it has waited already */
+  /** @param isFirst  puts the request at the head of the queue, because it has already waited */
   wait (key: string, request: Request, isFirst = false): void {
     assert(this.isBusy(key) && !this.isFull, 'a request waits for a busy key, within the bound')
     this.#waitingCount++
@@ -80,14 +84,17 @@ export class BusyKeys<Entry, Request> {
     else waiting.push(request)
   }
 
-  /** It waits no more. */
+  /** Removes a waiting request. */
   forget (key: string, request: Request): void {
     const { waiting } = this.#lines.get(key)!
     waiting.splice(waiting.indexOf(request), 1)
     this.#waitingCount--
   }
 
-  /** Ends a step that is committed. @returns whose it was: {@link take} what waits */
+  /**
+   * Ends the oldest completed step.
+   * @returns the step's key, whose waiting requests the caller should now {@link take}
+   */
   next (): { readonly key: string, readonly busySince: number } | undefined {
     const key = this.#committed.shift()
     if (key === undefined) return undefined
@@ -97,8 +104,9 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * @param goesAlong  whether a request need not wait for the steps that are under way; left out: each has to
-   * @returns what has waited longest; undefined: nothing waits, or it has to wait on
+   * Removes and returns the key's oldest waiting request.
+   * @param goesAlong  tells whether a request may run while other steps are in flight; by default none may
+   * @returns undefined if no request is waiting, or if the oldest must keep waiting
    */
   take (key: string, goesAlong: (request: Request) => boolean = () => false): Request | undefined {
     const line = this.#lines.get(key)
@@ -110,7 +118,7 @@ export class BusyKeys<Entry, Request> {
     return request
   }
 
-  /** What waits, in the order of the keys. */
+  /** Yields all waiting requests, key by key. */
   *waiting (): Generator<Request> {
     for (const { waiting } of this.#lines.values()) yield* waiting
   }

@@ -1,27 +1,36 @@
-/** Damaged batches that a replica meets: a leader in its own files, a follower in what the leader sends. It reports them, and a leader looks for a way around. */
+/**
+ * Reports damaged batches, which a leader finds in its own files and a follower in the leader's messages. A leader also
+ * tries to transfer leadership to another replica.
+ */
 import type { MemberId, Offset } from '../base/domain/ids.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
 
-/** The leader reads the same batches with every heartbeat. It tries to hand over once in so many reads, because nothing is appended meanwhile. */
+/**
+ * The leader rereads the same batches at every heartbeat. It tries a transfer only once in this many reads, because a
+ * transfer blocks appends.
+ */
 const readsBetweenTries = 64
 
 export type OnDamage = (offset: Offset, from: MemberId) => void
 
 export class ReplicaDamage {
   readonly #onDamage: OnDamage
-  /** The term whose leader sent damaged batches last. */
+  /** The last term in which the leader sent damaged batches. */
   #term = 0
-  /** Where batches were read last that turned out to be damaged, and how often in a row. */
+  /** The offset of the last read that returned damaged batches, and the number of consecutive such reads there. */
   #offset = -1
   #reads = 0
 
-  /** @param onDamage  is told where damaged batches begin and which member has them, once for each leader or offset */
+  /**
+   * @param onDamage  receives the offset of the damaged batches and the member that holds them, once per leader or
+   *   offset
+   */
   constructor (onDamage: OnDamage) {
     this.#onDamage = onDamage
   }
 
-  /** A follower has dropped this message. The leader sends the batches again, as if they had been lost. */
+  /** Records that a follower dropped this message. The leader resends the batches as if they had been lost. */
   dropped ({ from, term, offset }: AppendEntries): void {
     if (term === this.#term) return
     this.#term = term
@@ -29,8 +38,9 @@ export class ReplicaDamage {
   }
 
   /**
-   * A leader has read damaged batches, for a follower or to deliver pending messages. A single read proves nothing: the log may have been cut
-   * meanwhile. After the second one another replica that has all records is asked to lead, since it can read them.
+   * Records that a leader read damaged batches, for a follower or to deliver pending messages. A single read proves
+   * nothing, because the log may have been truncated meanwhile. After the second, the leader transfers leadership to a
+   * replica that is caught up and so has its own copy.
    */
   read (offset: Offset, { self, leading }: Raft): void {
     this.#reads = offset === this.#offset ? this.#reads + 1 : 1

@@ -1,4 +1,7 @@
-/** The batches of `append-entries` messages: read for one that lags; and as they come from another broker, whole, and checked before anything is done with them. */
+/**
+ * Handles the batches of `append-entries` messages: reads them from disk for a follower, and joins and validates those
+ * that arrive from another broker before they are used.
+ */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import type { ReadPlan } from '../log/log.ts'
 import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
@@ -14,9 +17,10 @@ import {
 } from '../record/record-batch.ts'
 
 /**
- * Reads batches for a follower, on whatever is there for that. `done` is called once, with bytes of their own: none if the files do not
- * give any, undefined if nothing was read.
- * @param lags  it has long been behind: others do not wait for it, and neither may they wait because of it
+ * Reads batches from disk for a follower. `done` is called once with a copy of the bytes. The copy is empty if the
+ * files yield no batch, and undefined if no read was made.
+ * @param lags  whether the follower has long been behind. Commits do not wait for it, so its reads must not delay
+ *   others.
  */
 export type ReadEntries = (
   plan: ReadPlan,
@@ -25,7 +29,7 @@ export type ReadEntries = (
   done: (batches: Uint8Array | undefined) => void
 ) => void
 
-/** @param throttle  for those that lag; undefined: they are not slowed */
+/** @param throttle  limits the reads for lagging followers; undefined for no limit */
 export function entriesReader (
   directory: string,
   reader: SegmentReader,
@@ -33,7 +37,7 @@ export function entriesReader (
 ): ReadEntries {
   return (plan, bytesMax, lags, done) => {
     const read: ThrottledRead = over => reader.read(directory, plan, bytesMax, true, (_error, lease) => {
-      // A copy: the actor that gets it may be gone by then, and a lease must be given back.
+      // Copy the bytes, because the lease must be released even if the receiving actor has stopped.
       const batches = new Uint8Array(lease?.bytes ?? [])
       lease?.release()
       over(batches.length)
@@ -44,12 +48,15 @@ export function entriesReader (
   }
 }
 
-/** Returns whether the batches are whole, follow each other without a gap, and are what the message says of them. */
+/** Returns whether the batches are valid and contiguous, and have the offsets and term that the message claims. */
 export function isSound (batches: Uint8Array, { offset, endOffset, entryTerm }: AppendEntries): boolean {
   return soundEnd(batches, offset, entryTerm) === endOffset
 }
 
-/** Returns the offset after the last of these batches. Returns undefined unless they are whole, of one term, and follow each other from `offset` on. */
+/**
+ * Returns the offset after the last batch, or undefined unless the batches are valid, belong to `entryTerm` and are
+ * contiguous from `offset` on.
+ */
 export function soundEnd (batches: Uint8Array, offset: Offset, entryTerm: Term): Offset | undefined {
   let next: number = offset
   for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
@@ -60,7 +67,10 @@ export function soundEnd (batches: Uint8Array, offset: Offset, entryTerm: Term):
   return next as Offset
 }
 
-/** The pieces as one: a batch may begin in one and end in the next. Off the wire they stand one behind the other, and nothing is copied. */
+/**
+ * Joins the pieces into one array, since a batch may span pieces. Pieces from the network are adjacent in memory and
+ * are not copied.
+ */
 export function joined (pieces: readonly Uint8Array[]): Uint8Array {
   const first = pieces[0]
   if (first === undefined) return new Uint8Array(0)

@@ -1,26 +1,29 @@
 /**
- * Requests that came while it is about to be decided who leads: before the first election of a replica that is alone, and while a leader
- * hands over. Whoever were sent away then would find nobody else who leads yet.
+ * Holds requests while a leader is about to be chosen: before the first election of a single voter, and during a
+ * leadership transfer. A client that was rejected then would not find another leader yet.
  */
 import type { Request } from '../runtime/actor.ts'
 
-/** Of an election that goes well, many times. */
+/** The longest hold during a transfer. It is many times the duration of a successful election. */
 const handOverMsMax = 1000
-/** Of a replica that is alone, from the first request on: its vote has to be written, and nobody else could lead. */
+/**
+ * The longest hold for a single voter, counted from the first request. The voter must first save its vote, and no other
+ * replica could lead.
+ */
 const firstMsMax = 10_000
 
 export class HeldRequests {
-  /** In the order in which they came; the credit of the edges bounds how many come in so short a time. */
+  /** The held requests in arrival order. The senders' credit bounds how many can arrive in so short a time. */
   #requests: Request[] = []
-  /** Infinity: from the start on, and none has come yet. */
+  /** The deadline of the hold. Infinity if the hold began at the start and no request has arrived yet. */
   #until: number | undefined
 
-  /** @param holds  from the start on: nobody else can lead */
+  /** @param holds  whether to hold requests from the start, because no other replica can lead */
   constructor (holds: boolean) {
     if (holds) this.#until = Infinity
   }
 
-  /** Requests are to be held. */
+  /** Whether requests must be held now. */
   get holds (): boolean {
     return this.#until !== undefined
   }
@@ -29,12 +32,12 @@ export class HeldRequests {
     return this.#requests.length
   }
 
-  /** Begun again it ends when it would have. */
+  /** Starts holding requests. A repeated call does not extend the deadline. */
   begin (now: number): void {
     this.#until ??= now + handOverMsMax
   }
 
-  /** The wait has been too long. */
+  /** Whether the deadline has passed. */
   isOver (now: number): boolean {
     return this.#until !== undefined && now > this.#until
   }
@@ -44,14 +47,17 @@ export class HeldRequests {
     this.#requests.push(kept(request))
   }
 
-  /** Ends it. Returns what is to be handled now. */
+  /** Stops holding, and returns the held requests for handling. */
   release (): readonly Request[] {
     this.#until = undefined
     return this.#requests.splice(0)
   }
 }
 
-/** A message's bytes are borrowed: returns it with a copy of them, the one that an early request costs. */
+/**
+ * Returns a deep copy of a message, because its bytes are borrowed. This is the only extra copy that a held request
+ * costs.
+ */
 function kept<Value> (value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return new Uint8Array(value) as Value

@@ -1,4 +1,7 @@
-/** How Raft messages look in a ring, between a group's actor and the links of another thread: as between brokers. */
+/**
+ * Encodes Raft messages for the ring between a group's actor and the peer links of another thread. The format is the
+ * same as between brokers.
+ */
 import { assert } from '../base/assert.ts'
 import {
   groupKeyBytes,
@@ -22,7 +25,7 @@ const raftIn: MessageCodec<RaftIn> = {
   read: (memory, offset, length) => ({ kind: 'raft-in', message: messageIn(memory, offset, offset + length) })
 }
 
-/** 0 group 20 bytes | 20 message */
+/** Layout: 0 group key, 20 bytes | 20 message. */
 const raftOut: MessageCodec<RaftOut> = {
   kind: 'raft-out',
   code: 11,

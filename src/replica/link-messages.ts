@@ -1,4 +1,4 @@
-/** What is said to and by the links to other brokers: one actor on each thread. */
+/** The messages to and from the peer links. Each thread has one links actor, which connects it to the other brokers. */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/domain/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
@@ -6,24 +6,24 @@ import type { Reply, Request } from '../runtime/actor.ts'
 
 export type { RaftMessage } from '../raft/messages.ts'
 
-/** From a replica to the links of its own thread: to the member that `message.to` names. May be lost. */
+/** From a replica to its thread's links: sends a Raft message to the member `message.to`. The message may be lost. */
 export interface RaftOut extends Message {
   readonly kind: 'raft-out'
   readonly group: RaftGroupKey
-  /** Its bytes are borrowed: copied before `receive` returns. */
+  /** The bytes are borrowed, so the links copy them before `receive` returns. */
   readonly message: RaftMessage
 }
 
-/** To the actor of a group, on whatever thread it runs. */
+/** Delivers a Raft message to the group's actor, on whichever thread it runs. */
 export interface RaftIn extends Message {
   readonly kind: 'raft-in'
-  /** Its bytes are valid only inside `receive`. */
+  /** The bytes are valid only inside `receive`. */
   readonly message: RaftMessage
 }
 
 /**
- * From the links of thread 0 to the actor of every group here, and to the links of the other threads: a node is gone, or there
- * again. A hint: it may be wrong, late or doubled.
+ * From the links of thread 0 to every local group's actor and to the links of the other threads: a node is down, or up
+ * again. This is a hint, which may be wrong, late or duplicated.
  */
 export interface PeerStatus extends Message {
   readonly kind: 'peer-status'
@@ -34,39 +34,41 @@ export interface PeerStatus extends Message {
 export interface PeerAddress {
   readonly member: MemberId
   readonly nodeId: NodeId
-  /** `raft_addr`, as others reach it. */
+  /** The peer's `raft_addr`, as other brokers reach it. */
   readonly host: string
   readonly port: number
 }
 
-/** From the controller to the links of every thread: all other members there are, in place of what was said before. */
+/**
+ * From the controller to the links of every thread: the full list of other members, which replaces the previous list.
+ */
 export interface PeersChanged extends Message {
   readonly kind: 'peers-changed'
   readonly peers: readonly PeerAddress[]
 }
 
-/** From the controller to the links of every thread: which actor here takes which group's messages. */
+/** From the controller to the links of every thread: which local actor receives each group's messages. */
 export interface RaftGroupsChanged extends Message {
   readonly kind: 'raft-groups-changed'
   readonly placed: ReadonlyArray<{ readonly group: RaftGroupKey, readonly actor: ActorId }>
   readonly removed: readonly RaftGroupKey[]
 }
 
-/** From the controller to the links of its thread: a message for another broker's controller actor. May be lost. */
+/** From the controller to its thread's links: a message for another broker's controller actor. It may be lost. */
 export interface ControllerOut extends Message {
   readonly kind: 'controller-out'
   readonly to: MemberId
   readonly body: Message
 }
 
-/** From the links to the controller. Its sender was told apart by the hello of its connection. */
+/** From the links to the controller: a message from another broker, which the connection's hello frame identified. */
 export interface ControllerIn extends Message {
   readonly kind: 'controller-in'
   readonly from: MemberId
   readonly body: Message
 }
 
-/** From the links of thread 0 to the controller: a node is gone, or there again. Frames came or stopped coming. */
+/** From the links of thread 0 to the controller: a node is down or up again, because its frames stopped or resumed. */
 export interface MemberStatus extends Message {
   readonly kind: 'member-status'
   readonly member: MemberId
@@ -74,23 +76,23 @@ export interface MemberStatus extends Message {
 }
 
 /**
- * From an actor to the links of its own thread: a question for the replica of a partition on another broker. Answered with that replica's
- * answer, or `undeliverable`: then nobody knows whether it has done what it was asked. It is never asked twice.
+ * From an actor to its thread's links: a request for a partition's replica on another broker. The reply is that
+ * replica's reply, or `undeliverable`, in which case the outcome is unknown. The links never resend the request.
  *
- * The asker may send this, and {@link TellPartition}, only if the feature level of the cluster is 4 or higher: older brokers close the
- * connection, which Raft needs too, when such a frame arrives.
+ * An actor may send this, and {@link TellPartition}, only if the cluster's feature level is 4 or higher. Older brokers
+ * react to such a frame by closing the connection, which Raft needs too.
  */
 export interface AskPartition extends Request {
   readonly kind: 'ask-partition'
   readonly to: MemberId
   readonly group: RaftGroupKey
-  /** Of a kind in {@link RemoteKinds}. Its own `replyTo` and `correlation`, if it has them, stay here. */
+  /** A message of a kind in {@link RemoteKinds}. Its own `replyTo` and `correlation`, if any, are not transmitted. */
   readonly body: Message
-  /** How long the replica may take; at most 10 minutes count. */
+  /** How long the replica may take to reply, capped at 10 minutes. */
   readonly waitMs: number
 }
 
-/** As {@link AskPartition}, for what is not answered. May be lost. */
+/** Like {@link AskPartition}, for a message that has no reply. It may be lost. */
 export interface TellPartition extends Message {
   readonly kind: 'tell-partition'
   readonly to: MemberId
@@ -98,45 +100,52 @@ export interface TellPartition extends Message {
   readonly message: Message
 }
 
-/** Which partition an actor means: by its topic, or one of `__transactions`, by a transactional id that belongs to it or by its index. */
+/**
+ * Identifies a partition by topic and index. A partition of `__transactions` is identified by one of its transactional
+ * ids or by its index.
+ */
 export type Place =
   { readonly topicId: TopicId, readonly partition: number } |
   { readonly transactionalId: string } |
   { readonly transactions: number }
 
 /**
- * From an actor to the network actor of its own thread, which knows who leads what: a question for a partition's leader, on whatever broker.
- * Answered with that leader's answer, with {@link TopicUnknown}, or `undeliverable`: then it may have been asked or not. It is never asked twice.
+ * From an actor to its thread's gateway, which knows the partition leaders: a request for a partition's leader on
+ * any broker. The reply is the leader's reply, {@link TopicUnknown}, or `undeliverable`, in which case the request may
+ * or may not have arrived. The request is never resent.
  */
 export interface AskLeader extends Request {
   readonly kind: 'ask-leader'
   readonly place: Place
-  /** Of a kind in {@link RemoteKinds}, without bytes. */
+  /** A message of a kind in {@link RemoteKinds} that contains no byte arrays. */
   readonly body: Message
-  /** How long the leader may take. */
+  /** How long the leader may take to reply. */
   readonly waitMs: number
 }
 
-/** There is no such topic any more, by the metadata of a moment after the question. */
+/** The topic no longer exists, according to metadata that is newer than the request. */
 export interface TopicUnknown extends Reply {
   readonly kind: 'topic-unknown'
 }
 
-/** From the links that an answer reached to those of the thread that asked. */
+/** Forwards a remote reply from the links that received it to the links of the requesting thread. */
 export interface PartitionReply extends Message {
   readonly kind: 'partition-reply'
   readonly incarnation: number
   readonly number: number
-  /** Without `correlation`. Not checked yet. */
+  /** The reply, without `correlation` and not yet validated. */
   readonly reply: Message
 }
 
-/** What a partition may be asked or told by other brokers, and what it answers, by kind. Nothing else reaches an actor. */
+/**
+ * The kinds of message that other brokers may send to a partition, and the kinds of its replies. No other kind reaches
+ * an actor.
+ */
 export type RemoteKinds = ReadonlyMap<string, RemoteKind>
 export interface RemoteKind {
-  /** Looks at all fields but `kind`. */
+  /** Validates all fields except `kind`. */
   readonly isValid: (message: object) => boolean
-  /** The kind of its answer; undefined: it has none. */
+  /** The kind of the reply; undefined if there is none. */
   readonly replyKind?: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * The state of a {@link StateMachine} as a Raft group's log makes it: what is committed is in the machine; what follows waits here, and may
- * still be taken back.
+ * Feeds a {@link StateMachine} from a Raft group's log. Committed entries are applied to the machine. Uncommitted
+ * entries wait here, and may still be truncated.
  */
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -11,31 +11,41 @@ import type { Outbox } from '../runtime/actor.ts'
 import type { DerivedState } from './replica-state.ts'
 
 export interface StateMachine<Entry> {
-  /** Marks the form of the snapshots that it makes now. */
+  /** The name of the snapshot format that the machine writes. */
   readonly form: string
-  /** All forms that it restores; left out: only {@link form}. A replica may have a newer or an older one in its files, or get it from its leader. */
+  /**
+   * All snapshot formats that the machine can restore; by default only {@link form}. A replica may find a newer or
+   * older format in its files, or receive one from its leader.
+   */
   readonly forms?: readonly string[]
   /**
-   * The only place where the state changes, and the same on every replica: no clock, no chance, no settings. What it needs stands in the
-   * entry. It never throws: an entry that does would do so again after each restart.
+   * Applies an entry. Nothing else may change the state, and the result must be the same on every replica, so it may
+   * depend on no clock, randomness or settings: the entry carries all inputs. It must never throw, because the same
+   * entry would throw again after every restart.
    */
   apply(entry: Entry): void
-  /** Plain data. Borrowed: it changes with the machine. */
+  /** Returns the state as plain data. The result is borrowed, and changes with the machine. */
   snapshot(): readonly unknown[]
   restore(state: readonly unknown[], form: string): void
-  /** What is kept here of another replica's snapshot; left out: all. */
+  /** Returns the part of another replica's snapshot that this replica keeps; by default all of it. */
   adopt?(state: readonly unknown[]): readonly unknown[]
 }
 
-/** Told once. False: the decision is lost, or nobody knows; whoever asked asks again. */
+/**
+ * Called once with the outcome of a decision. False means that it was lost or that its outcome is unknown, so the
+ * requester must retry.
+ */
 export type Decided = (committed: boolean, out: Outbox) => void
 
 export interface UncommittedBatch<Entry> {
-  /** Exclusive. */
+  /** The offset after the batch. */
   readonly endOffset: Offset
-  /** Called when they are committed: before a replica has heard of that, it may hold all that follows its snapshot. */
+  /**
+   * Decodes the entries, normally only once they are committed. Until a replica learns the high watermark, it may hold
+   * every batch after its snapshot here.
+   */
   readonly entries: () => readonly Entry[]
-  /** Who waits for it; nobody on a follower. */
+  /** The callbacks that wait for this batch to commit. Empty on a follower. */
   decided: Decided[]
 }
 
@@ -44,10 +54,10 @@ type Snapshot = readonly [form: string, offset: Offset, ...state: unknown[]]
 export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements DerivedState {
   readonly machine: Machine
   #uncommitted: Array<UncommittedBatch<Entry>> = []
-  /** Those before it were applied. */
+  /** The index of the first batch in `#uncommitted` that has not been applied. */
   #head = 0
   #appliedEnd = 0 as Offset
-  /** The size of the snapshot that was restored last. */
+  /** The size of the most recently restored snapshot. */
   restoredBytes = 0
 
   constructor (machine: Machine) {
@@ -58,20 +68,20 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return this.#appliedEnd
   }
 
-  /** Exclusive: where the newest entry ends, committed or not. Raft's own batches do not count. */
+  /** The offset after the newest entry, committed or not. Raft's own control batches do not count. */
   get end (): Offset {
     return this.#uncommitted.at(-1)?.endOffset ?? this.#appliedEnd
   }
 
-  /** Batches that wait for their commit. */
+  /** The number of batches that wait to be committed. */
   get uncommittedCount (): number {
     return this.#uncommitted.length - this.#head
   }
 
-  /** A batch of the log as it is read at a start, or as a follower gets it. Borrowed. */
+  /** Queues a batch that is replayed at a start or received by a follower. The bytes are borrowed. */
   apply (batch: Uint8Array): void {
     const endOffset = nextOffsetOf(batch, 0) as Offset
-    // After a truncation it may come again.
+    // An applied batch may arrive again after a truncation.
     if (endOffset <= this.#appliedEnd) return
     this.add({ endOffset, entries: isControl(batch, 0) ? () => [] : entriesOf(batch), decided: [] })
   }
@@ -81,7 +91,10 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     this.#uncommitted.push(batch)
   }
 
-  /** Waits with the newest batch. @returns false: no batch waits */
+  /**
+   * Calls `decided` when the newest uncommitted batch commits.
+   * @returns false if there is no uncommitted batch
+   */
   join (decided: Decided): boolean {
     const batch = this.#uncommitted.at(-1)
     if (batch === undefined || this.uncommittedCount === 0) return false
@@ -89,12 +102,17 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return true
   }
 
-  /** Entries that wait for their commit, in order: for what may be guessed before anything is known to be committed. */
+  /**
+   * Yields the uncommitted entries in order, for estimates that are needed before anything is known to be committed.
+   */
   *uncommitted (): Generator<Entry> {
     for (const batch of this.#uncommitted.slice(this.#head)) yield* batch.entries()
   }
 
-  /** Applies what is committed. @returns who waited for that */
+  /**
+   * Applies the committed batches.
+   * @returns the callbacks that waited for them
+   */
   commit (highWatermark: Offset): Decided[] {
     const decided: Decided[] = []
     for (
@@ -113,17 +131,22 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return decided
   }
 
-  /** The log ends at `end` now. What was applied stays so: the disks of others may hold what this one has lost, and it comes again. */
+  /**
+   * Drops the uncommitted batches after `end`. Applied entries stay applied: other replicas may hold what this log has
+   * lost, and will send it again.
+   */
   truncate (end: Offset): void {
     const isGone = ({ endOffset }: UncommittedBatch<Entry>): boolean => endOffset > end || endOffset <= this.#appliedEnd
     const keep = this.#uncommitted.findIndex((batch, index) => index >= this.#head && isGone(batch))
     if (keep >= 0) this.#uncommitted.splice(keep)
   }
 
-  /** Takes out who waits for their commit: their answers must not come by the word of another leader. */
+  /**
+   * Removes and returns the callbacks of all uncommitted batches, so that another leader's commit cannot complete them.
+   */
   takeDecided (): Decided[] {
     const decided: Decided[] = []
-    // Those of batches before the head were told.
+    // The callbacks of batches before the head have already been called.
     for (const batch of this.#uncommitted.slice(this.#head)) {
       decided.push(...batch.decided)
       batch.decided = []
@@ -143,10 +166,11 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   }
 
   restore (bytes: Uint8Array): void {
-    // As of a log that was made before there were snapshots.
+    // An empty state comes from a log that was created before snapshots existed.
     if (bytes.length === 0) return
     const [form, offset, ...state] = this.#read(bytes)
-    // What was applied stays so, though the log here may have lost some of it; it is committed, and comes again.
+    // Keep a state that is newer than the snapshot. Its entries are committed, so any that this log lost will arrive
+    // again.
     if (offset < this.#appliedEnd) return
     this.machine.restore(state, form)
     this.#appliedEnd = offset
@@ -164,7 +188,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 }
 
 function entriesOf<Entry> (batch: Uint8Array): () => Entry[] {
-  // The batch is borrowed, and the machine keeps bytes of its entries.
+  // Copy the payload, because the batch is borrowed and the machine keeps bytes of its entries.
   const payload = batch.slice(batchHeaderBytes)
   const count = recordCountOf(batch, 0)
   return () => [...readRecords(payload, count)].map(({ value }) => decode<Entry>(value!))

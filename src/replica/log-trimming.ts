@@ -3,8 +3,8 @@
  * snapshot also ends the segment.
  *
  * ```
- *  while it is written   [ older snapshot … ][ newer snapshot … ][ … ]   what lies below the older one is removed
- *  quiet and oversized                          one snapshot, twice [ ]  everything is removed
+ *  while it is written   [ older snapshot … ][ newer snapshot … ][ … ]   the log below the older one is removed
+ *  quiet and oversized                          one snapshot, twice [ ]  the whole log is removed
  * ```
  * The second case follows a burst, weeks of light use, a state that has shrunk, or an earlier version's large segment.
  */
@@ -12,37 +12,44 @@ import type { Offset } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 
-/** For a log that is kept short by the number of its entries. */
+/** The limits of a log that is trimmed by its number of entries instead of its size. */
 export interface CompactionLimits {
-  /** Entries from one snapshot to the next. */
+  /** The number of entries between snapshots. */
   readonly changesMax: number
-  /** Entries that stay in the log below the older snapshot: they spare those who lag a little the whole of it. */
+  /**
+   * The number of entries kept below the older snapshot, so that a follower that lags a little needs no full snapshot.
+   */
   readonly overhead: number
 }
 
 export interface TrimmingOptions {
   readonly replica: Replica
   readonly entries: { readonly appliedEnd: Offset, readonly end: Offset, readonly restoredBytes: number }
-  /** The log grows by so much, and by four times the last snapshot, from one to the next. */
+  /**
+   * The next snapshot is due when the log has grown by this many bytes and by four times the size of the last snapshot.
+   */
   readonly snapshotBytesMin?: number
-  /** In place of that. */
+  /** Trims by the number of entries instead of by `snapshotBytesMin`. */
   readonly compaction?: CompactionLimits
 }
 
-/** Simulations, whose logs are short, make it less. */
+/** The default limit. Simulations lower it, because their logs are short. */
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
-/** After a burst, a quiet log is emptied at once. One that is written steadily holds up to three intervals. */
+/**
+ * A quiet log that is larger than this many snapshot intervals has had a burst, and is reviewed at once. A log that is
+ * written steadily holds up to three intervals.
+ */
 const burstIntervals = 4
-/** Smaller logs are reviewed at most this often for each MiB of state, because measuring it means encoding it. */
+/** Smaller logs are reviewed at most this often per MiB of state, because measuring the state means encoding it. */
 const reviewEveryMs = 5 * 60_000
-/** A review empties files that take more than this many times the state, and more than this share of an interval. */
+/** A review empties a log whose files exceed both this multiple of the state and this share of the minimum interval. */
 const reviewFactor = 8
 const reviewShare = 1 / 32
 
 interface Snapshot {
   readonly offset: Offset
   readonly bytes: Uint8Array
-  /** It replaces the whole log below it. */
+  /** Whether this snapshot replaces the whole log below it. */
   readonly isFinal: boolean
 }
 
@@ -51,19 +58,22 @@ export class LogTrimming {
   readonly #replica: Replica
   readonly #bytesMin: number
   readonly #applyAll: (out: Outbox) => void
-  /** Taken and not yet saved. A majority can commit entries before this disk has them, so it may have to wait. */
+  /**
+   * A snapshot that is taken but not yet saved. A majority can commit entries before this replica's disk has them, so
+   * saving may have to wait.
+   */
   #snapshot: Snapshot | undefined
-  /** Appended since the last snapshot. */
+  /** The bytes appended since the last snapshot. */
   #bytesSince: number
   #snapshotBytes: number
-  /** Where the log ended at the last review, when that was, and the size of the state then. */
+  /** The log end, the time and the size of the state at the last review. */
   #reviewed = { end: -1, atMs: -Infinity, stateBytes: 0 }
-  /** The last review found the log far larger than the state. */
+  /** Whether the last review found the log far larger than the state. */
   #isOversized = false
-  /** Where the log ended in the previous round. */
+  /** The log end at the previous call of {@link trim}. */
   #endSeen = -1
 
-  /** @param applyAll  on the leader, makes the applied entries reach the log's end, where Raft's own batches stand */
+  /** @param applyAll  on the leader, makes the applied end reach the log end if the log ends with Raft's own batches */
   constructor (options: TrimmingOptions, applyAll: (out: Outbox) => void) {
     this.#options = options
     this.#replica = options.replica
@@ -76,7 +86,7 @@ export class LogTrimming {
   /** Whether {@link trim} has work to do even if nothing more is appended. */
   get hasWork (): boolean {
     if (this.#snapshot !== undefined) return true
-    // A follower whose log ends with Raft's own batches waits for the next entry, which starts the rounds again.
+    // A follower whose log ends with Raft's own batches waits for the next entry, which restarts the trimming.
     const { log, role } = this.#replica
     const canEmpty = this.#options.entries.end === log.logEndOffset || role === 'leader'
     return this.#isOversized ? canEmpty : this.#needsReview
@@ -86,12 +96,18 @@ export class LogTrimming {
     this.#bytesSince += bytes
   }
 
-  /** The log was cut or replaced, so a snapshot that waits may describe what the log no longer holds. */
+  /**
+   * Discards an unsaved snapshot after the log was truncated or reset, since it may cover entries that the log no
+   * longer holds.
+   */
   truncated (): void {
     this.#snapshot = undefined
   }
 
-  /** Does the next step, and writes the log's checkpoint. Call it once a second. @returns whether to call it again */
+  /**
+   * Takes the next trimming step and writes the log's checkpoint. Call it once a second.
+   * @returns whether another call is needed
+   */
   trim (out: Outbox, now: number): boolean {
     const { log, highWatermark } = this.#replica
     const { logEndOffset: end } = log
@@ -157,19 +173,20 @@ export class LogTrimming {
     this.#snapshotBytes = bytes.length
     this.#bytesSince = 0
     this.#isOversized = false
-    // Snapshots by the number of entries can be very frequent, and must not make a file each.
+    // Snapshots that are triggered by the number of entries can be very frequent, and must not create a segment each.
     if (isFinal || log.segments.at(-1)!.size >= this.#bytesMin / 4) log.endSegment(out)
   }
 
   /**
-   * The older snapshot is useless without the log behind it. A copy of the final one takes its place, so that one
-   * damaged file does not lose the state. The copy is named by the offset before; its content says where it ends.
+   * Removes the log below a final snapshot. The older snapshot is useless without the log that follows it, so a copy of
+   * the final one replaces it, and one damaged file still cannot lose the state. The copy is named after the preceding
+   * offset; its content says where it really ends.
    */
   #removeBelow ({ offset, bytes }: Snapshot, out: Outbox): void {
     const { log } = this.#replica
     if (log.isWorking) return
     if (log.closedEnd < offset) log.endSegment(out)
-    // The first file may stay: a log that refused writes could not end its segment at the snapshot.
+    // The first file may remain, because a log that was rejecting writes could not end its segment at the snapshot.
     else if (log.logStartOffset < offset) log.deleteBefore(offset, out)
     else {
       log.checkpoint(out, { offset: offset - 1 as Offset, bytes })

@@ -1,4 +1,4 @@
-/** Decisions without a log: they are committed at once, and end with the process. */
+/** Implements {@link Decisions} without a log. Decisions commit at once, and are lost when the process ends. */
 import type { Outbox } from '../runtime/actor.ts'
 import type { Decided, StateMachine } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'

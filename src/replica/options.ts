@@ -1,4 +1,4 @@
-/** What a replica is made of, and what it tells whoever made it. */
+/** The dependencies, settings and callbacks of a replica. */
 import type { ActorId, RaftGroupKey, MemberId } from '../base/domain/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
@@ -10,7 +10,7 @@ import type { AmnesiaEffects } from './amnesia.ts'
 
 export interface ReplicaTiming extends RaftTiming {
   readonly tickMs: number
-  /** A member that has not held what the leader held for this long is not in sync: `replica.lag.time.max.ms`. */
+  /** A member that has not caught up with the leader for this long is out of sync: `replica.lag.time.max.ms`. */
   readonly lagMsMax: number
 }
 
@@ -20,22 +20,25 @@ export interface ReplicaOptions {
   readonly group: RaftGroupKey
   readonly self: MemberId
   readonly votes: ActorId
-  /** The links to other brokers of this thread. */
+  /** This thread's links to other brokers. */
   readonly peers: ActorId
   readonly random: RandomSource
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits
   readonly readEntries: ReadEntries
-  /** It stands for election. */
+  /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage
-  /** See {@link Raft}. */
+  /** See {@link RaftOptions.amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
-  /** By every member, whatever its settings: what is committed is never lost. */
+  /** Whether every member syncs every write regardless of its settings, so that committed entries are never lost. */
   readonly alwaysSynced: boolean
-  /** Who is to be in the group, as the controller means it: a member with amnesia that remembers none of them waits for their word. */
+  /**
+   * The members that the controller intends for the group. A member with amnesia waits to hear from them even if its
+   * log does not list them.
+   */
   readonly intendedMembers?: readonly MemberId[]
   readonly notes?: AmnesiaEffects
-  /** There is a note of it. */
+  /** Whether the amnesia is recorded on disk. */
   readonly noted?: boolean
 }

@@ -1,6 +1,7 @@
 /**
- * Lets an actor be placed, moved, elected and drained as a partition: its broker's controller says who is to be in the group and who is to
- * lead it, and is told who does. While leadership is handed over, requests wait here.
+ * Lets an actor be placed, moved, elected and drained like a partition. The broker's controller sets the group's
+ * members and its desired leader, and the replica reports the actual leader. Requests wait here during a leadership
+ * transfer.
  *
  * ```
  *              partition-assigned, transfer-leader, take-lead, announce-leader
@@ -14,14 +15,15 @@
  * started (out) { replica.start(out); placed.started(out) }
  * receive (message, out, now) {
  *   if (placed.receive(message, out, now)) return  // first: requests may have to wait
- *   …                                              // its own messages
- *   replica.receive(message, out)                  // all others
+ *   …                                              // the actor's own messages
+ *   replica.receive(message, out)                  // all other messages
  *   placed.handled(message, out, now)              // calls deposed and advanced
  * }
  * idle () { return placed.heldCount === 0 && … }
  * async close () { placed.close(); await replica.close(…) }
  * ```
- * An actor with a {@link StateMachineHost} calls that in place of the replica, and its `follow` in {@link PlacedOwner.advanced}.
+ * An actor with a {@link StateMachineHost} calls the host instead of the replica, and calls the host's `follow` in
+ * {@link PlacedOwner.advanced}.
  */
 import type { Message } from '../base/effect.ts'
 import type { MemberId } from '../base/domain/ids.ts'
@@ -31,19 +33,22 @@ import { HeldRequests } from './held-requests.ts'
 import type { PartitionAssigned, PartitionStarted, PlacementMessage, TransferLeader } from './placement-messages.ts'
 import type { Replica } from './replica.ts'
 
-/** The actor: it answers requests while its replica leads. Those that were held it receives later, in the order in which they came. */
+/** The actor that serves requests while its replica leads. It receives held requests later, in arrival order. */
 export interface PlacedOwner extends Actor {
-  /** It leads no more, or in another term: whoever waits for what it took in is told so now, before anything else is said. */
+  /**
+   * Called when the replica no longer leads, or leads in a new term. The owner must fail its requests in flight now,
+   * before it sends any other reply.
+   */
   deposed(out: Outbox): void
-  /** Role, term, group or high watermark may have moved. */
+  /** Called when the role, term, configuration or high watermark may have changed. */
   advanced(out: Outbox, now: number): void
-  /** Whether requests are in flight that clients cannot repeat. A hand-over waits for them, for up to a second. */
+  /** Whether requests are in flight that clients cannot retry. A leadership transfer waits up to a second for them. */
   hasUnrepeatable?(): boolean
 }
 
 export interface PlacedReplicaOptions extends AnnouncementsOptions {
   readonly owner: PlacedOwner
-  /** It began to lead, or ended. */
+  /** Called when the replica gains or loses leadership. */
   readonly onLeading: (leads: boolean) => void
 }
 
@@ -54,7 +59,7 @@ export class PlacedReplica {
   readonly #announcements: Announcements
   #leads = false
   #isStuck = false
-  /** Set while a hand-over waits for {@link PlacedOwner.hasUnrepeatable}. */
+  /** The target of a leadership transfer that waits for {@link PlacedOwner.hasUnrepeatable}. */
   #successor: MemberId | undefined
 
   constructor (options: PlacedReplicaOptions) {
@@ -64,19 +69,19 @@ export class PlacedReplica {
     this.#announcements = new Announcements(options)
   }
 
-  /** As the owner was told last. */
+  /** Whether the replica leads, as last reported to the owner. */
   get leads (): boolean {
     return this.#leads
   }
-  /** As of the last look: what is appended would not be committed. */
+  /** Whether new appends could not have been committed at the last check. */
   get isStuck (): boolean {
     return this.#isStuck
   }
-  /** Voters in sync, the leader too, as of the last look. */
+  /** The number of in-sync voters at the last check, the leader included. */
   get inSyncCount (): number {
     return this.#announcements.inSyncCount
   }
-  /** Requests that wait until it is known who leads. */
+  /** The number of requests that are held until the leader is known. */
   get heldCount (): number {
     return this.#held.count
   }
@@ -86,7 +91,9 @@ export class PlacedReplica {
     out.tell(controller, { kind: 'partition-started', topicId, partition } as PartitionStarted)
   }
 
-  /** @returns whether that was all: it was a message of the controller's, or a request that has to wait */
+  /**
+   * @returns whether the message was consumed, because it came from the controller or is a request that must be held
+   */
   receive (message: Message, out: Outbox, now: number): boolean {
     this.resumeHandOver(out, now)
     if (this.#held.isOver(now)) this.#release(out, now)
@@ -114,7 +121,7 @@ export class PlacedReplica {
     }
   }
 
-  /** After the replica has handled a message. */
+  /** Call it after the replica has handled a message. */
   handled ({ kind }: Message, out: Outbox, now: number): void {
     const awaitsLeader = this.#held.holds && this.#successor === undefined
     if (awaitsLeader && (!this.#replica.undecided || kind === 'undeliverable')) this.#release(out, now)
@@ -122,7 +129,7 @@ export class PlacedReplica {
     this.resumeHandOver(out, now)
   }
 
-  /** Call it after a message of the owner's that may have completed an unrepeatable request. */
+  /** Call it after the owner has handled a message that may have completed an unrepeatable request. */
   resumeHandOver (out: Outbox, now: number): void {
     const to = this.#successor
     if (to === undefined || (this.#mustFinish && !this.#held.isOver(now))) return
@@ -130,11 +137,14 @@ export class PlacedReplica {
     if (!this.#replica.transfer(to, out)) this.#release(out, now)
   }
 
-  /** After anything else that may have moved role, term, group or high watermark. @param checksInSync  also who is in sync */
+  /**
+   * Call it after anything else that may have changed the role, term, configuration or high watermark.
+   * @param checksInSync  whether to check the in-sync replicas too
+   */
   follow (out: Outbox, now: number, checksInSync = false): void {
     const { role, term } = this.#replica
     const leads = role === 'leader'
-    // While it hands over, whoever waits is told with the others: when it is known who leads.
+    // During a transfer, requests in flight are failed together with the held ones, once the new leader is known.
     if (this.#leads && !leads && this.#held.holds) return
     if (this.#leads && (!leads || term !== this.#announcements.term)) this.#options.owner.deposed(out)
     if (leads !== this.#leads) this.#options.onLeading(leads)
@@ -148,7 +158,10 @@ export class PlacedReplica {
     if (this.#leads) this.#options.onLeading(false)
   }
 
-  /** Who shall hold the partition. A leader goes there by itself; one that is older than the last is late. */
+  /**
+   * Sets the partition's desired replicas, which the leader then approaches by itself. An older generation is stale and
+   * is ignored.
+   */
   #assign ({ voters, generation, settled, certain }: PartitionAssigned, out: Outbox, now: number): void {
     if (generation < this.#announcements.generation) return
     this.#replica.setCertainVoters(settled && certain ? voters : [])
@@ -158,7 +171,10 @@ export class PlacedReplica {
     this.follow(out, now, true)
   }
 
-  /** Whoever were sent away now would find nobody else who leads yet: requests wait until somebody does. */
+  /**
+   * Starts a leadership transfer, and holds requests until it ends, because a client that was rejected now would not
+   * find the new leader yet.
+   */
   #handOver ({ to }: TransferLeader, out: Outbox, now: number): void {
     if (this.#mustFinish) this.#successor = to
     else if (!this.#replica.transfer(to, out)) return
@@ -169,7 +185,7 @@ export class PlacedReplica {
     return this.#replica.role === 'leader' && this.#options.owner.hasUnrepeatable?.() === true
   }
 
-  /** Who leads is decided, or the wait was too long: what waited for that is handled now. */
+  /** Handles the held requests, once the leader is known or the hold has timed out. */
   #release (out: Outbox, now: number): void {
     const held = this.#held.release()
     this.follow(out, now)

@@ -1,8 +1,14 @@
-/** What the controller of a broker and the placed replicas there say to each other: who is to be in a partition's group, who is to lead it, who does. */
+/**
+ * The messages between a broker's controller and its placed replicas. They carry each partition's desired replicas, its
+ * desired leader and its actual leader.
+ */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/domain/ids.ts'
 
-/** To the controller of its broker, from a replica that starts: what it was made from may be of long ago. Answered with what is meant now. */
+/**
+ * From a starting replica to its broker's controller. The assignment that the replica was created with may be obsolete,
+ * so the controller replies with the current one.
+ */
 export interface PartitionStarted extends Message {
   readonly kind: 'partition-started'
   readonly topicId: TopicId
@@ -10,66 +16,78 @@ export interface PartitionStarted extends Message {
 }
 
 /**
- * From the controller of this broker: who is to vote in the partition's group, the preferred leader first. Said when the replica is
- * placed and whenever it changes; a leader goes there by itself, and says how far it is with {@link LeaderElected}.
+ * From this broker's controller: the desired voters of the partition, with the preferred leader first. Sent when the
+ * replica is placed and after every change. The leader changes the membership by itself, and reports its progress with
+ * {@link LeaderElected}.
  */
 export interface PartitionAssigned extends Message {
   readonly kind: 'partition-assigned'
   readonly voters: readonly MemberId[]
-  /** Grows with each change of the partition's replicas in the metadata log. One that is not newer is old news. */
+  /**
+   * Grows with each change of the partition's replicas in the metadata log. An assignment that is not newer sets no new
+   * target.
+   */
   readonly generation: number
-  /** The group has come to these voters. */
+  /** Whether the group has already reached these voters. */
   readonly settled: boolean
-  /** By metadata that are known as far as they are committed. */
+  /** Whether the assignment comes from current metadata, which includes everything that is committed. */
   readonly certain: boolean
 }
 
-/** From the controller of this broker: the partition is to be led by `to`, if that one is in sync. Who does not lead ignores it. */
+/**
+ * From this broker's controller: transfer leadership to `to` if that replica is in sync. Only the leader acts on it.
+ */
 export interface TransferLeader extends Message {
   readonly kind: 'transfer-leader'
   readonly to: MemberId
 }
 
-/** From the controller of this broker: the leader of `term` cannot be reached; this replica is to lead. Of another term by now it ignores it. */
+/**
+ * From this broker's controller: take over leadership, because the leader of `term` is unreachable. A replica in
+ * another term ignores it.
+ */
 export interface TakeLead extends Message {
   readonly kind: 'take-lead'
   readonly term: Term
 }
 
-/** Asks a replica to say {@link LeaderElected} again if it leads. */
+/** Asks a replica to send {@link LeaderElected} again if it leads. */
 export interface AnnounceLeader extends Message {
   readonly kind: 'announce-leader'
 }
 export const announceLeader: AnnounceLeader = { kind: 'announce-leader' }
 
-/** Said to the controller of its broker by a leader that takes requests: once in each term, and when one of these changes. */
+/**
+ * From a leader that accepts requests to its broker's controller. Sent once per term and whenever one of these fields
+ * changes.
+ */
 export interface LeaderElected extends Message {
   readonly kind: 'leader-elected'
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly term: Term
-  /** Left out: the only member of its group. */
+  /** Omitted if the sender is the only member of its group. */
   readonly leader?: MemberId
-  /** Voters that have what is committed, as of a moment ago. The leader is one of them. */
+  /** The in-sync voters at the last check, the leader included. */
   readonly inSync?: readonly MemberId[]
-  /** Of the newest configuration that is committed: a newer one in the log may still be undone. */
+  /** The voters of the newest committed configuration. A newer one in the log may still be truncated. */
   readonly voters?: readonly MemberId[]
-  /** A change of the voters is under way, or known and not begun. */
+  /** Whether a membership change is in progress, or has been requested and not yet begun. */
   readonly joint?: boolean
-  /** Of the newest {@link PartitionAssigned} that was taken in before this was said. */
+  /** The generation of the newest {@link PartitionAssigned} that the leader had received. */
   readonly generation?: number
 }
 
-/** What a placed replica is told. */
+/** The messages that a placed replica receives from the controller. */
 export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader
 
-/** A topic was deleted: the receiver drops what it keeps for it. Not answered. */
+/** Tells the receiver to drop its state for a deleted topic. There is no reply. */
 export interface ForgetTopic extends Message {
   readonly kind: 'forget-topic'
   readonly id: TopicId
 }
 
-/** To the controller of this broker, which answers with {@link ForgetTopic} for each of the topics that was deleted. */
+/** To this broker's controller, which replies with {@link ForgetTopic} for each of these topics that was deleted. */
 export interface CheckTopics extends Message {
   readonly kind: 'check-topics'
   readonly actor: ActorId

@@ -1,4 +1,4 @@
-/** Says of a kind of message what other brokers may send as one: each field is looked at before anything is believed. */
+/** Declares a kind of message that other brokers may send. Every field is validated before the message is used. */
 import type { Message } from '../base/effect.ts'
 import { type Guard, objectOf } from '../base/encoding/guards.ts'
 import type { RemoteKind } from './link-messages.ts'
@@ -6,7 +6,7 @@ import type { RemoteKind } from './link-messages.ts'
 type Fields<M extends Message> = Omit<M, 'kind' | 'replyTo' | 'correlation'>
 type Guards<M extends Message> = { readonly [Name in keyof Fields<M>]-?: Guard<Fields<M>[Name]> }
 
-/** @param replyKind  the kind of its answer; left out: it has none */
+/** @param replyKind  the kind of the reply; omitted if there is none */
 export function remoteKind<M extends Message> (guards: Guards<M>, replyKind?: string): RemoteKind {
   return { isValid: objectOf<Fields<M>>(guards), ...replyKind !== undefined && { replyKind } }
 }

@@ -10,7 +10,7 @@ export class ReplicaLog implements RaftLog {
     this.#log = log
   }
 
-  /** Between batches, which the start that readers see need not be. */
+  /** The start of the log's files. It lies on a batch boundary, which the start that clients see need not. */
   get startOffset (): Offset {
     return this.#log.firstOffset
   }
@@ -39,7 +39,7 @@ export class ReplicaLog implements RaftLog {
   }
 
   entries (offset: Offset, endOffset: Offset, bytesMax: number): Entries | undefined {
-    // A list of its own for each message: they are on their way to the links while the next one is made.
+    // Each message needs its own array, because earlier messages are still on their way to the links.
     const pieces: Uint8Array[] = []
     const found = this.#log.gather(offset, endOffset, bytesMax, pieces)
     return found === undefined ? undefined : { pieces, bytes: found.bytes, endOffset: found.endOffset }

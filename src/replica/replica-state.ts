@@ -1,6 +1,6 @@
 /**
- * What is derived from a group's log besides the log itself: who is in the group, and the state of whoever owns the replica. It
- * is rebuilt when the log is opened, from the newest snapshot and the batches behind it.
+ * The state that is derived from a group's log: the group's configurations and the state of the replica's owner. When
+ * the log is opened, the state is rebuilt from the newest snapshot and the batches after it.
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { MemberId, Offset } from '../base/domain/ids.ts'
@@ -11,24 +11,33 @@ import { baseOffsetOf, isControl } from '../record/record-batch.ts'
 import { controlRecordOf } from '../record/control-record.ts'
 import { ControlType } from '../record/control-types.ts'
 
-/** What the owner of a replica derives from the batches of the log, on leader and follower alike. */
+/** The state that a replica's owner derives from the log's batches, on leader and follower alike. */
 export interface DerivedState {
-  /** A batch stands in the log. Borrowed. Raft's own control batches are not told. */
+  /** Applies a batch of the log. The bytes are borrowed. Raft's own control batches are not passed here. */
   apply(batch: Uint8Array): void
-  /** @param below  what batches at and behind it have made is left out: whoever gets this gets them too, or they are never committed */
+  /**
+   * @param below  excludes the effects of batches at or after this offset. The snapshot's receiver gets those batches
+   *   separately, unless they are never committed.
+   */
   snapshot(below?: Offset): Uint8Array
   restore(bytes: Uint8Array): void
-  /** Exclusive, for who takes in only what is committed: up to here it has. Undefined: what stands in the log, committed or not. */
+  /**
+   * The exclusive end of the applied entries, for an owner that applies only committed ones. Undefined if the owner
+   * applies the whole log, committed or not.
+   */
   readonly appliedEnd?: Offset
-  /** The files that hold what stands from here on stay, though readers get nothing of it any more; left out: it needs none. */
+  /**
+   * The offset from which the owner needs the log's files, even if they lie below the log start. Omitted if it needs
+   * none.
+   */
   readonly keptFrom?: number
-  /** Batches behind the snapshot that was restored are gone, and were not applied. */
+  /** Called if batches after the restored snapshot were deleted, and so could not be applied. */
   missed?(): void
-  /** Turns another member's snapshot into the one that is kept here. */
+  /** Converts another member's snapshot into the one that this replica keeps. */
   adopt?(bytes: Uint8Array): Uint8Array
 }
 
-/** Marks the form of a snapshot; what is older holds the owner's state alone. */
+/** The name of the snapshot format. Older snapshots lack it, and hold only the owner's state. */
 const form = 'group-1'
 type Snapshot = readonly [form: typeof form, entries: readonly ConfigurationEntry[], owner: Uint8Array]
 
@@ -36,15 +45,18 @@ export class ReplicaState {
   readonly configurations: Configurations
   readonly #owner: DerivedState
 
-  /** @param initial  the configuration that the group was made with; a log that was made before knows it by itself, see {@link replay} */
+  /**
+   * @param initial  the group's initial configuration. An existing log has its own record of it; see {@link replay}.
+   */
   constructor (initial: Configuration, owner: DerivedState) {
     this.configurations = Configurations.initial(initial)
     this.#owner = owner
   }
 
   /**
-   * For the opening of the log. What was told of the group when its log was made holds for good: a start may be told something older,
-   * by which this member would be the only voter of a group that it left, and that took it back, long ago.
+   * Returns the callbacks that rebuild this state when the log is opened. The initial configuration is saved when the
+   * log is created, and that copy always wins. A later start may be given an older configuration, which could make this
+   * member the only voter of a group that it left and rejoined long ago.
    */
   replay (): LogReplay {
     return {
@@ -55,7 +67,10 @@ export class ReplicaState {
     }
   }
 
-  /** Takes in a batch of the log: at its opening, and as follower. @returns whether it changed who is in the group */
+  /**
+   * Applies a batch that is replayed at a start or received by a follower.
+   * @returns whether the batch is a configuration
+   */
   apply (batch: Uint8Array): boolean {
     const control = isControl(batch, 0) ? controlRecordOf(batch) : undefined
     if (control?.type === ControlType.leaderChange) return false
@@ -78,9 +93,12 @@ export class ReplicaState {
     return this.#owner.keptFrom ?? Infinity
   }
 
-  /** The state as of the log's end; with `below`, an offset that is committed, as far as a log that begins there needs it. */
+  /**
+   * Returns the state as of the log end. With `below`, a committed offset, returns the state for a log that starts
+   * there.
+   */
   snapshot (below?: Offset): Uint8Array {
-    // The first one is committed, and the only one known up to where it stands.
+    // The first configuration is always included: it is committed, and no earlier one is known.
     const entries = this.configurations.entries.filter(({ offset }, index) =>
       index === 0 || below === undefined || offset < below
     )
@@ -88,15 +106,16 @@ export class ReplicaState {
   }
 
   /**
-   * Batches from here on must stay in the log: only they, and no snapshot, say who is in the group.
-   * @param snapshotOffset  everything below is in a snapshot
+   * Returns the offset from which batches must stay in the log, because they hold a configuration that no snapshot
+   * covers.
+   * @param snapshotOffset  the exclusive end of the newest snapshot
    */
   neededFrom (snapshotOffset: Offset): Offset {
     return this.configurations.entries.find(({ offset }) => offset >= Math.max(snapshotOffset, 0))?.offset ??
       Infinity as Offset
   }
 
-  /** What is kept here of another member's snapshot, in memory of its own. */
+  /** Returns a copy of the part of another member's snapshot that this replica keeps. */
   adopt (bytes: Uint8Array): Uint8Array {
     const owner = this.#owner
     const snapshot = decode<Snapshot | unknown[]>(bytes)

@@ -1,15 +1,15 @@
 /**
- * One replica of a Raft group: joins what raft decides (who leads, what is committed) with what the log remembers, and both with
- * the disk's votes, the clock and the links to other brokers. Partition and controller each own one.
+ * One replica of a Raft group. It connects the Raft state machine to the log, the vote store, the clock and the links
+ * to other brokers. Each partition and the controller own one.
  *
  * ```
  *   vote-read --> Raft machine <--- raft-in, raft-tick, peer-status, entries-loaded
  *                  |   |    \
  *       save-vote <+   |     +--> raft-out (links of this thread)
  *                      v
- *                     Log <---> log messages, turn-end: one group write, then followers get what was appended in the turn
+ *                     Log <---> log messages, turn-end: one group write, then followers get the turn's appends
  * ```
- * Messages of Raft that come before the vote was read are dropped: whoever sent them asks again.
+ * Raft messages that arrive before the saved vote has been read are dropped. Their senders retry.
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
@@ -43,12 +43,15 @@ interface EntriesLoaded extends Message {
   readonly kind: 'entries-loaded'
   readonly to: MemberId
   readonly offset: Offset
-  /** Undefined: nothing was read. Empty: the files do not give any. */
+  /** Undefined if no read was made; empty if the files yielded no batch. */
   readonly batches: Uint8Array | undefined
 }
 const raftTick: RaftTick = { kind: 'raft-tick' }
 
-/** Messages that are the replica's own: its owner hands everything it does not know itself to {@link Replica.receive}. */
+/**
+ * The messages that the replica handles. Its owner passes every message that it does not know to
+ * {@link Replica.receive}.
+ */
 export type ReplicaMessage =
   LogMessage |
   VoteRead |
@@ -62,17 +65,23 @@ export type ReplicaMessage =
   EntriesLoaded |
   AmnesiaMessage
 
-/** Told of what a follower's log goes through; a leader's appends are its own. */
+/**
+ * Is notified of replicated batches and truncations. A leader's own appends are not reported, since the owner makes
+ * them.
+ */
 export interface ReplicaOwner {
-  /** A batch of the leader's is in the log here. Borrowed. It may still be taken back. */
+  /**
+   * Called when a follower has appended a batch from the leader. The bytes are borrowed, and the batch may still be
+   * truncated.
+   */
   appended(batch: Uint8Array): void
-  /** The log now ends at `end`: what was behind it is gone. */
+  /** Called when the log was truncated or reset, and now ends at `end`. */
   truncated(end: Offset): void
 }
 
 export interface MemberProgress {
   readonly member: MemberId
-  /** Exclusive: durable there. */
+  /** The exclusive end of the member's durable log. */
   readonly endOffset: Offset
   readonly inSync: boolean
 }
@@ -92,12 +101,12 @@ export class Replica {
   #target: Target | undefined
   /** See {@link Raft.otherOfTwo}. */
   #otherOfTwo = noMember
-  /** The term whose leadership was told the target. */
+  /** The term in which the target was last passed to the Raft leader; 0 if it must be passed again. */
   #announcedTerm = 0
-  /** What was durable when that was told last: others may count on it. */
+  /** The last durable end that was reported to Raft. Other members may rely on it. */
   #durableEnd = 0 as Offset
   readonly #damage: ReplicaDamage
-  /** The log begins anew, with this state. */
+  /** The state to restore when the log reset in progress completes. */
   #resetTo: Uint8Array | undefined
   readonly #port: RaftPort
 
@@ -113,12 +122,12 @@ export class Replica {
     this.#port = this.#makePort()
   }
 
-  /** Whoever derives state from the log. Set before {@link start}. */
+  /** Sets the owner that derives state from the log. Call it before {@link start}. */
   own (owner: ReplicaOwner): void {
     this.#owner = owner
   }
 
-  // ---- what is known
+  // ---- queries
 
   get role (): Role {
     return this.#raft?.role ?? 'follower'
@@ -129,7 +138,7 @@ export class Replica {
   get leader (): MemberId {
     return this.#raft?.leader ?? noMember
   }
-  /** It has lost, or may have, what it once acknowledged, and does not hold it again yet. */
+  /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
   get amnesia (): boolean {
     return this.#amnesia.lasts
   }
@@ -137,12 +146,12 @@ export class Replica {
     return this.#raft?.quiescent ?? false
   }
 
-  /** Exclusive: the first offset that may not be read. */
+  /** The first offset that may not be read yet. */
   get highWatermark (): Offset {
     return this.#raft?.highWatermark ?? this.log.highWatermark
   }
 
-  /** The high watermark was learnt in the present term: nothing above it was ever shown to anyone. */
+  /** Whether the high watermark was learned in the current term, so that no reader has seen anything above it. */
   get established (): boolean {
     return this.#raft?.established ?? false
   }
@@ -151,19 +160,22 @@ export class Replica {
     return this.state.configurations.current
   }
 
-  /** The newest that is committed: a newer one in the log may still be undone. */
+  /** The newest committed configuration. A newer one in the log may still be truncated. */
   get committedConfiguration (): Configuration {
     const { entries } = this.state.configurations
     return (entries.findLast(({ offset }) => offset < this.highWatermark) ?? entries[0]!).configuration
   }
 
-  /** There is nobody else in the group, not even a learner. */
+  /** Whether the group has no other member, not even a learner. */
   get isAlone (): boolean {
     const members = membersOf(this.configuration)
     return members.length === 1 && members[0] === this.self
   }
 
-  /** It is the only voter, and leads as soon as its vote is on disk. Not who lost something: others may have become voters in what is lost. */
+  /**
+   * Whether this replica is the only voter and leads as soon as its vote is on disk. Lost entries may have added other
+   * voters, so this is false with amnesia `surely`, and with `maybe` if the controller intends other members.
+   */
   get electsItself (): boolean {
     const { amnesia, intendedMembers = [] } = this.#options
     const meansOthers = intendedMembers.some(member => member !== this.self)
@@ -171,27 +183,32 @@ export class Replica {
       (amnesia === undefined || (amnesia === 'maybe' && !meansOthers))
   }
 
-  /** What is derived from the log, as of its end; for an owner that takes in only what is committed, as of that. */
+  /**
+   * Returns the derived state as of the log end, or as of the applied end if the owner applies only committed entries.
+   */
   snapshot (): Uint8Array {
     return this.state.snapshot(this.state.appliedEnd)
   }
 
-  /** Batches may be appended here now. */
+  /** Whether this replica leads and can append batches now. */
   get canAppend (): boolean {
     return this.#raft?.canAppend ?? false
   }
-  /** It leads, or led a moment ago, and who does next is not known here: an election or a transfer is under way. */
+  /** Whether the next leader is not known here, because an election or a leadership transfer is in progress. */
   get undecided (): boolean {
     return this.role === 'leader' ? this.#raft!.leading!.transferee !== noMember : this.leader === noMember
   }
 
-  /** It leads, or is the only one there is and has led: nobody else can have committed anything. */
+  /**
+   * Whether this replica may serve reads. It must lead, or be the only voter and have led, so that no other replica can
+   * have committed anything.
+   */
   get readable (): boolean {
     return this.role === 'leader' ||
       (this.#raft !== undefined && this.term > 0 && this.#raft.isOnlyVoter && !this.#raft.amnesia)
   }
 
-  /** Leader only: what the members hold; itself first. */
+  /** Returns the progress of all members, starting with this one. Only the leader may call this. */
   progress (): MemberProgress[] {
     const progress = [{ member: this.self, endOffset: this.log.durableEndOffset, inSync: true }]
     for (const one of this.#raft?.leading?.progress.values() ?? []) {
@@ -204,19 +221,19 @@ export class Replica {
     return !progress.down && progress.behindTicks * this.#options.timing.tickMs < this.#options.timing.lagMsMax
   }
 
-  /** Leader only: voters in sync, the leader too. */
+  /** Returns the in-sync voters, the leader included. Only the leader may call this. */
   inSync (): MemberId[] {
     return this.progress().filter(({ member, inSync }) => inSync && this.configuration.voters.includes(member)).map((
       { member }
     ) => member)
   }
 
-  /** It leads, and what is appended would not be committed. */
+  /** Whether this replica leads but could not commit new appends, because too many voters lag. */
   get isStuck (): boolean {
     return this.#raft?.leading?.isStuck(this.#options.timing.lagMsMax / this.#options.timing.tickMs) === true
   }
 
-  /** Exclusive: what is committed, and on the disks of at least `replicasMin` voters besides. */
+  /** Returns the exclusive end of the entries that are committed and also durable on at least `replicasMin` voters. */
   acknowledgedEnd (replicasMin: number): Offset {
     const { voters } = this.configuration
     const wanted = Math.min(replicasMin, voters.length)
@@ -227,16 +244,16 @@ export class Replica {
     return Math.min(this.highWatermark, ends[wanted - 1] ?? 0) as Offset
   }
 
-  // ---- what is asked of it
+  // ---- commands
 
-  /** Every start comes back as follower: leadership always takes a new term, made durable first. */
+  /** Starts the replica as a follower. Leading again always takes a new term, which is made durable first. */
   start (out: Outbox): void {
     this.#votes.read(out)
   }
 
   /**
-   * Appends a batch under the leader's term; it becomes durable with the group that this turn's end writes.
-   * @returns the end offset, exclusive: committed once the high watermark reaches it
+   * Appends a batch in the leader's term. It becomes durable with the group write at the end of this turn.
+   * @returns the offset after the batch. The batch is committed once the high watermark reaches it.
    */
   append (batch: Uint8Array, out: Outbox): Offset {
     this.log.append(batch, this.term, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0))
@@ -244,7 +261,7 @@ export class Replica {
     return this.log.logEndOffset
   }
 
-  /** Who shall be in the group. Whoever leads it gets there by itself, step by step. */
+  /** Sets the desired membership. Whenever this replica leads, it approaches the target step by step. */
   setTarget (target: Target, out: Outbox): void {
     this.#out = out
     this.#target = target
@@ -253,7 +270,7 @@ export class Replica {
     this.#settle()
   }
 
-  /** Takes in who votes in the group, as far as the controller knows that for certain; empty: it does not. */
+  /** Sets the group's voters as the controller knows them for certain; empty if the controller is not certain. */
   setCertainVoters (voters: readonly MemberId[]): void {
     this.#otherOfTwo = voters.length === 2 && voters.includes(this.self)
       ? voters.find(voter => voter !== this.self)!
@@ -261,7 +278,7 @@ export class Replica {
     if (this.#raft !== undefined) this.#raft.otherOfTwo = this.#otherOfTwo
   }
 
-  /** Whether what is wanted of the group has been reached, and is committed. */
+  /** Whether the group has reached its target membership and committed it. */
   get settled (): boolean {
     const { current } = this.state.configurations
     if (isJoint(current) || !this.state.configurations.isCommitted(this.highWatermark)) return false
@@ -274,7 +291,10 @@ export class Replica {
       current.voters.length === voters.length && current.voters.every(voter => voters.includes(voter))
   }
 
-  /** Lets another voter lead. @returns false: it cannot be, or this is not the leader */
+  /**
+   * Starts a leadership transfer to another voter.
+   * @returns false if the transfer is not possible or this replica does not lead
+   */
   transfer (to: MemberId, out: Outbox): boolean {
     this.#out = out
     const begun = this.#raft?.leading?.transfer(to) ?? false
@@ -282,7 +302,7 @@ export class Replica {
     return begun
   }
 
-  /** Stands for election as if the leader of `term` had asked for that, which cannot be asked itself. */
+  /** Campaigns as if the leader of `term`, which is unreachable, had sent `timeout-now`. */
   takeLead (term: Term, out: Outbox): void {
     this.#out = out
     if (this.#raft !== undefined && this.term === term && this.leader !== noMember) {
@@ -291,14 +311,20 @@ export class Replica {
     this.#settle()
   }
 
-  /** What stands at `offset` cannot be read from its files. After a second time that is reported, and a leader looks for somebody else to lead. */
+  /**
+   * Records that the batch at `offset` cannot be read from the files. After the second failure the replica reports the
+   * damage, and a leader tries to transfer leadership.
+   */
   cannotRead (offset: Offset, out: Outbox): void {
     this.#out = out
     if (this.#raft !== undefined) this.#damage.read(offset, this.#raft)
     this.#settle()
   }
 
-  /** Leader only: asks the others whether it still leads. @returns the round of the question */
+  /**
+   * Starts a ReadIndex round, in which the followers confirm this leader. Only the leader may call this.
+   * @returns the round
+   */
   readIndex (out: Outbox): number {
     this.#out = out
     const { round } = this.#raft!.leading!.readIndex()!
@@ -306,15 +332,15 @@ export class Replica {
     return round
   }
 
-  /** Leader only: the newest round in which a majority said that it does. */
+  /** The newest ReadIndex round that a majority has confirmed. Only the leader may read this. */
   get confirmedRound (): number {
     return this.#raft!.leading!.confirmedRound
   }
 
   /**
-   * Takes a message that concerns raft or the log. The high watermark, role and term may have moved when it returns.
-   * @returns what happened to the log, 'none' otherwise
-   * @throws the disk's error when the log cannot go on: the actor is restarted and recovers from its files
+   * Handles a message for Raft or the log. The high watermark, role and term may have changed when it returns.
+   * @returns the resulting log event, or 'none'
+   * @throws the disk's error if the log cannot continue, so that the actor restarts and recovers from its files
    */
   receive (message: ReplicaMessage, out: Outbox): LogEvent {
     this.#out = out
@@ -323,12 +349,12 @@ export class Replica {
     return event
   }
 
-  /** @param owned  the owner's state as of the log's end is sound, see {@link Log.close} */
+  /** @param owned  whether the owner's state matches the log end and can be saved; see {@link Log.close} */
   async close (owned: boolean): Promise<void> {
     await this.log.close(owned ? this.state.snapshot() : undefined)
   }
 
-  // ---- what happens
+  // ---- events
 
   #handle (message: ReplicaMessage): LogEvent {
     switch (message.kind) {
@@ -386,7 +412,7 @@ export class Replica {
       configurations: state.configurations,
       term: known,
       vote: known === term ? vote : noMember,
-      // A single voter: what its log holds after recovery is committed.
+      // Everything in a single voter's recovered log is committed.
       highWatermark: alone ? log.durableEndOffset : log.highWatermark,
       timing: this.#options.timing,
       limits: this.#options.limits,
@@ -395,7 +421,7 @@ export class Replica {
     })
     raft.otherOfTwo = this.#otherOfTwo
     if (alone) raft.campaign()
-    // A new group's preferred leader, and who led last, need not wait to see whether somebody else does.
+    // The preferred leader of a new group, and the previous leader, need not wait for an election timeout.
     else if (vote === this.self || (known === 0 && state.configurations.current.voters[0] === this.self)) {
       raft.campaignSoon()
     }
@@ -418,8 +444,8 @@ export class Replica {
         this.#raft?.durable()
         break
       case 'cut':
-        this.#resetTo = undefined // it did not come to that
-        // Unless each write is synced, a sync that fails takes back what was acknowledged before.
+        this.#resetTo = undefined // any reset in progress has failed
+        // Unless every write is synced, a failed sync removes entries that were already acknowledged.
         if (this.log.durableEndOffset < this.#durableEnd && this.#raft?.isOnlyVoter === false) {
           this.#raft.forget()
           this.#amnesia.begin(this.#out)
@@ -430,7 +456,7 @@ export class Replica {
         this.#wasCut()
         break
       case 'ready':
-        // What is wanted of the group could not be written down before.
+        // Pass the target to the leader again, since it could not append a configuration while the log rejected writes.
         this.#announcedTerm = 0
         if (this.#raft?.isOnlyVoter === true) this.#raft.campaign()
         break
@@ -440,7 +466,7 @@ export class Replica {
     return event
   }
 
-  /** What was behind the log's end now is gone; or all of it, and it begins where the leader's does. */
+  /** Updates the derived state and Raft after the log was truncated, or reset to the leader's start. */
   #wasCut (): void {
     const raft = this.#raft
     const { logEndOffset } = this.log
@@ -454,13 +480,16 @@ export class Replica {
     if (state !== undefined) raft?.wasReset()
   }
 
-  /** After anything that may have moved something. */
+  /**
+   * Propagates Raft's state to the amnesia notes and the log, passes on the target, and schedules the next tick. Called
+   * after every event.
+   */
   #settle (): void {
     const raft = this.#raft
     if (raft === undefined) return
     if (this.amnesia && !raft.amnesia) this.#amnesia.end(this.#out)
     if (raft.highWatermark > this.log.highWatermark) this.log.advanceHighWatermark(raft.highWatermark)
-    // What has no number was wanted by who led then; whoever leads next may have wanted something else since.
+    // A target without a generation ends with the leadership that set it, because the next leader may set another.
     if (raft.leading === undefined && this.#target?.generation === undefined) this.#target = undefined
     if (raft.leading !== undefined && this.#target !== undefined && this.#announcedTerm !== raft.term) {
       this.#announcedTerm = raft.term
@@ -471,7 +500,7 @@ export class Replica {
     this.#out.tick(this.#options.timing.tickMs, raftTick)
   }
 
-  // ---- what raft wants
+  // ---- Raft's effects
 
   #makePort (): RaftPort {
     return {
@@ -511,7 +540,7 @@ export class Replica {
     return this.append(batch, this.#out) - 1 as Offset
   }
 
-  /** Takes in the leader's batches as they are; they were found sound. */
+  /** Appends the leader's batches unchanged. They have already been validated. */
   #appendEntries (batches: Uint8Array, from: Offset): void {
     for (let at = 0; at < batches.length;) {
       const end = at + batchBytesOf(batches, at)
@@ -519,7 +548,8 @@ export class Replica {
         const batch = batches.subarray(at, end)
         this.log.append(batch, leaderEpochOf(batch, 0) as Term, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0))
         if (this.state.apply(batch)) {
-          // Who forgot a move in a loss of power would wait for the vote of a replica that is gone.
+          // Always sync a configuration. A member that lost one in a power failure could wait for the vote of a removed
+          // replica.
           this.log.syncAppended()
           this.#raft!.configured()
         }
@@ -548,7 +578,7 @@ export class Replica {
     const raft = this.#raft!
     if (batches === undefined) return raft.loaded(to, offset, offset, undefined)
     const end = soundEnd(batches, offset, this.log.termAt(offset) ?? 0 as Term) ?? offset
-    // If the log has given these batches up meanwhile, the leader finds that by itself.
+    // If the log has deleted these batches meanwhile, they are not damaged, and the leader notices the deletion itself.
     const isSent = end > offset || offset < this.log.firstOffset
     raft.loaded(to, offset, end, isSent ? [batches] : undefined)
     if (!isSent) this.#damage.read(offset, raft)

@@ -1,14 +1,15 @@
 /**
- * Runs a state machine over the log of a Raft group. The leader decides; replaying what is committed is all that ever changes the state, on
- * every replica alike. So whoever leads next knows everything, and answers at once.
+ * Runs a state machine on the log of a Raft group. The leader proposes entries (a *decision*), and the state changes
+ * only by applying committed entries, in the same way on every replica. The next leader therefore already has the whole
+ * state and can serve requests at once.
  *
  * ```
  *                 turn end                       committed
  *   decide ─ ─ ─ ─ ─ ─ ─ ─ ▶ [ one batch in the log ] ───────▶ machine.apply ──▶ decided(true)
- *                                      └── it leads no more ───────────────────▶ decided(false)
+ *                                      └── leadership is lost ─────────────────▶ decided(false)
  * ```
- * Whoever waits when the lead is lost is told so before anything else is committed: the entry may be there or not, and at its offset may
- * stand another leader's.
+ * When leadership is lost, all waiting decisions fail before any further entry is applied. Their entries may or may not
+ * survive, and another leader's entries may take their offsets.
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -27,21 +28,30 @@ import type { Replica, ReplicaMessage, ReplicaOwner } from './replica.ts'
 export type { Decided, StateMachine } from './log-entries.ts'
 export type { CompactionLimits } from './log-trimming.ts'
 
-/** What whoever decides sees of the host. */
+/** The part of the host that a component needs in order to make decisions. */
 export interface Decisions<Entry> {
-  /** Entries of one decision are committed together, or none of them. Without any it is told when all earlier ones are: at once, if they are. */
+  /**
+   * Proposes entries, which are committed all together or not at all. Without entries, `decided` is called once all
+   * earlier decisions are committed, which may be at once.
+   */
   decide(entries: readonly Entry[], decided: Decided, out: Outbox): void
-  /** Calls back when all that was committed before this question is in the machine; false: this is not the leader, or was not certain of it. */
+  /**
+   * Calls back when the machine includes everything that was committed before this call. The callback receives false if
+   * leadership was lost or could not be confirmed.
+   */
   read(current: Decided, out: Outbox): void
 }
 
 export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
   readonly entries: LogEntries<Entry, Machine>
-  /** Whether it leads also while its disk is full: what it knows can be read. Its owner asks {@link StateMachineHost.canDecide} before every decision. */
+  /**
+   * Tells whether the host may lead while its disk is full, in order to serve reads. The owner must then check
+   * {@link StateMachineHost.canDecide} before every decision.
+   */
   readonly leadsWithFullDisk?: () => boolean
-  /** It leads, and all that earlier leaders committed is in the machine. */
+  /** Called when the replica leads and the machine includes all commits of earlier leaders. */
   readonly led: (out: Outbox, now: number) => void
-  /** It leads no more. Everybody who waited for a decision has been told. */
+  /** Called when the host has stopped leading, after all waiting decisions have been failed. */
   readonly deposed: (out: Outbox) => void
 }
 
@@ -50,9 +60,9 @@ interface MachineMaintenance extends Message {
 }
 const maintenance: MachineMaintenance = { kind: 'machine-maintenance' }
 const maintenanceMs = 1000
-/** Decisions and reads that may wait. */
+/** The limit on waiting decisions and reads together. */
 const waitingMax = 50_000
-/** What one turn decides goes into one batch, up to this size. */
+/** The decisions of one turn go into one batch, up to this size. */
 const batchBytesMax = 1 << 20
 
 export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry>, ReplicaOwner {
@@ -60,17 +70,17 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #replica: Replica
   readonly #entries: LogEntries<Entry, Machine>
   readonly #trimming: LogTrimming
-  /** The term that it decides in; 0: it does not. */
+  /** The term in which this host makes decisions; 0 if it does not lead. */
   #term = 0 as Term
-  /** What this turn decided, not in the log yet: a record for each entry. */
+  /** The entries that were decided in this turn and are not yet in the log, one record each. */
   readonly #batch = new ValueBatch()
   #gathered: Entry[] = []
   #gatheredFor: Decided[] = []
   readonly #reads: ReadIndexQueue<Decided>
-  /** Decisions whose outcome has not been reported. */
+  /** The number of decisions whose outcome has not been reported. */
   #waiting = 0
   #maintenanceSet = false
-  /** Set while a message is handled. */
+  /** The outbox of the message that is being handled. */
   #out!: Outbox
 
   constructor (options: StateMachineOptions<Entry, Machine>) {
@@ -82,22 +92,25 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     this.#replica.own(this)
   }
 
-  /** As it is committed. */
+  /** The machine, which holds only committed state. */
   get machine (): Machine {
     return this.#entries.machine
   }
 
-  /** It leads and knows everything. Ask before {@link read}, and before a decision without entries. */
+  /**
+   * Whether the host leads, is up to date and has capacity. Check it before {@link read} and before a decision without
+   * entries.
+   */
   get canRead (): boolean {
     return this.#term !== 0 && !this.#reads.isFull(this.#waiting)
   }
 
-  /** Also its log takes entries. Ask before {@link decide}. */
+  /** Whether {@link canRead} holds and the log also accepts appends. Check it before {@link decide}. */
   get canDecide (): boolean {
     return this.canRead && this.#replica.canAppend
   }
 
-  /** All that was decided is committed. */
+  /** Whether all decisions are committed. */
   get isSettled (): boolean {
     return this.#entries.uncommittedCount === 0 && this.#gathered.length === 0
   }
@@ -120,7 +133,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       this.#gathered.push(entry)
     }
     this.#gatheredFor.push(decided)
-    // Whoever decides may be in the middle of something: that it may not append any more, it learns at the end of the turn.
+    // The caller may be in the middle of an operation, so a failure to append is reported only at the end of the turn.
     if (this.#batch.bytes >= batchBytesMax && this.#replica.canAppend) this.#write(out)
     else out.turnEnd()
   }
@@ -128,11 +141,14 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   read (current: Decided, out: Outbox): void {
     assert(this.#term !== 0, 'only the leader knows the present state')
     const round = this.#reads.add(current, out)
-    // Whoever has nobody to ask hears no answer that could end the wait.
+    // A single voter receives no response that would complete the read, so the end of the turn must do it.
     if (round <= this.#replica.confirmedRound) out.turnEnd()
   }
 
-  /** Takes every message of the replica, and its own. @returns what happened to the log, 'none' otherwise */
+  /**
+   * Handles the replica's messages and the host's own.
+   * @returns the resulting log event, or 'none'
+   */
   receive (message: Message, out: Outbox, now: number): LogEvent {
     this.#out = out
     let event: LogEvent = 'none'
@@ -141,14 +157,17 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       if (message.kind === 'turn-end' && this.#gathered.length > 0) this.#write(out)
       event = this.#replica.receive(message as ReplicaMessage, out)
       if (event === 'ready') this.#checkApplied()
-      // A log that refuses looks for room only then.
+      // A log that rejects appends checks for free space only during maintenance.
       if (this.#replica.log.needsMaintenance) this.#keepUp(out)
     }
     this.follow(out, now)
     return event
   }
 
-  /** After anything that may have moved the high watermark or the role. */
+  /**
+   * Applies new commits and follows role changes. Call it after anything that may have changed the high watermark or
+   * the role.
+   */
   follow (out: Outbox, now: number): void {
     const { role, term } = this.#replica
     if (this.#term !== 0 && (role !== 'leader' || term !== this.#term)) this.#resign(out)
@@ -164,7 +183,10 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     }
   }
 
-  /** Unless each write is synced, a log may have lost what was applied. The only voter gets it from nobody: its actor restarts, and recovers from the files. */
+  /**
+   * Throws if the only voter's log has lost applied entries, which is possible unless every write is synced. No other
+   * replica can resend them, so the actor restarts and recovers from its files.
+   */
   #checkApplied (): void {
     const { log, configuration, self } = this.#replica
     if (log.logEndOffset < this.#entries.appliedEnd && isOnlyVoter(configuration, self)) {
@@ -176,9 +198,9 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     await this.#replica.close(false)
   }
 
-  // ---- what the replica tells
+  // ---- callbacks from the replica
 
-  /** As follower: the entries are there by now. */
+  /** Called on a follower, after the batch has been queued in `#entries`. */
   appended (batch: Uint8Array): void {
     this.#trimming.appended(batch.length)
     this.#keepUp(this.#out)
@@ -190,16 +212,16 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     this.#trimming.truncated()
   }
 
-  // ---- one step further
+  // ---- internals
 
   get #mayLead (): boolean {
     const { canAppend, log } = this.#replica
     return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
   }
 
-  /** Puts what was decided in this turn into the log, as one batch. */
+  /** Appends this turn's decisions to the log as one batch. */
   #write (out: Outbox): void {
-    // The log refuses since it was asked, or the lead is being handed over.
+    // Since the owner checked `canDecide`, the log has begun to reject appends or a leadership transfer has started.
     if (!this.#replica.canAppend) return this.#resign(out)
     const batch = this.#batch.finish()
     const entries = this.#gathered
@@ -241,7 +263,10 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     if (this.#trimming.trim(out, now) || log.needsMaintenance) this.#keepUp(out)
   }
 
-  /** Appends a batch without entries. Replicas of every version apply it, and do not apply Raft's own before it. */
+  /**
+   * Appends a batch without entries. Replicas of every version apply it, which moves their applied end past Raft's own
+   * batches.
+   */
   #appendEmpty (out: Outbox): void {
     if (this.#term === 0 || !this.#replica.canAppend) return
     const endOffset = this.#replica.append(logStartBatch(this.#replica.log.logStartOffset), out)

@@ -1,8 +1,8 @@
-/** What the keeper of Raft votes understands and answers. */
+/** The requests and replies of the actor that stores Raft terms and votes. */
 import type { Reply, Request } from '../runtime/actor.ts'
 import type { RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
 
-/** Asks what was last made durable for a group. Answered with {@link VoteRead}. */
+/** Requests a group's last durable term and vote. The reply is {@link VoteRead}. */
 export interface ReadVote extends Request {
   readonly kind: 'read-vote'
   readonly group: RaftGroupKey
@@ -10,13 +10,16 @@ export interface ReadVote extends Request {
 
 export interface VoteRead extends Reply {
   readonly kind: 'vote-read'
-  /** 0: never saved. */
+  /** 0 if no term was ever saved. */
   readonly term: Term
-  /** 0: nobody. */
+  /** 0 if no vote was cast in that term. */
   readonly vote: MemberId
 }
 
-/** Makes term and vote durable, and answers with {@link VoteSaved} only after that. Of one group they are saved in the order they come. */
+/**
+ * Makes a term and vote durable, and only then replies with {@link VoteSaved}. The requests of one group are saved in
+ * arrival order.
+ */
 export interface SaveVote extends Request {
   readonly kind: 'save-vote'
   readonly group: RaftGroupKey
@@ -28,7 +31,7 @@ export interface VoteSaved extends Reply {
   readonly kind: 'vote-saved'
   readonly term: Term
   readonly vote: MemberId
-  /** False: it could not be made durable. */
+  /** False if the term and vote could not be made durable. */
   readonly saved: boolean
 }
 

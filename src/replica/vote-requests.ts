@@ -1,4 +1,7 @@
-/** What a replica asks of the votes: what was durable when it started, and then to save each new term and vote. It asks until there is an answer. */
+/**
+ * A replica's client of the vote store. It reads the saved term and vote at the start, saves each new pair, and retries
+ * until a request succeeds.
+ */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -21,11 +24,11 @@ export class ReplicaVotes {
   readonly #votes: ActorId
   readonly #group: RaftGroupKey
   #isRead = false
-  /** Of the newest question. */
+  /** The correlation id of the newest request. */
   #correlation = 0
-  /** A timer is set after which it is asked again. */
+  /** Whether the retry timer is set. */
   #mustRetry = false
-  /** What is to be durable next, while it is not. */
+  /** The term and vote that are waiting to become durable. */
   #unsaved: HardState | undefined
 
   constructor (votes: ActorId, group: RaftGroupKey) {
@@ -37,7 +40,10 @@ export class ReplicaVotes {
     this.#correlation = out.ask<ReadVote>(this.#votes, { kind: 'read-vote', group: this.#group }, deadlineMs)
   }
 
-  /** The answer has come. @returns whether it is the first one */
+  /**
+   * Records the reply to a read.
+   * @returns whether it is the first reply
+   */
   wasRead (): boolean {
     const isFirst = !this.#isRead
     this.#isRead = true
@@ -49,9 +55,9 @@ export class ReplicaVotes {
     this.#correlation = out.ask<SaveVote>(this.#votes, { kind: 'save-vote', group: this.#group, ...state }, deadlineMs)
   }
 
-  /** @returns whether what was to be saved is durable now */
+  /** @returns whether the newest term and vote are now durable */
   wasSaved ({ correlation, term, vote, saved }: VoteSaved, out: Outbox): boolean {
-    // Another than what is wanted now: it was asked for before that, or by an earlier life of this actor.
+    // A reply with another term or vote belongs to an earlier request, or to an earlier incarnation of this actor.
     if (saved && this.#unsaved?.term === term && this.#unsaved.vote === vote) {
       this.#unsaved = undefined
       return true
@@ -60,7 +66,10 @@ export class ReplicaVotes {
     return false
   }
 
-  /** Only the newest question is asked again, and by one timer: so that there is one at a time however long it takes. */
+  /**
+   * Schedules a retry. Only the newest request is retried, with a single timer, so that retries do not multiply however
+   * long the store takes.
+   */
   failed (correlation: number, out: Outbox): void {
     if (correlation !== this.#correlation || this.#mustRetry || (this.#isRead && this.#unsaved === undefined)) return
     this.#mustRetry = true

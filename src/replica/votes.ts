@@ -1,7 +1,10 @@
 /**
- * The keeper of Raft votes: the terms and votes of all this node's groups, in one store with one writer, so that a group
- * keeps its word wherever it runs. Votes of many groups become durable with one write; nobody is answered before that.
- * Votes of deleted topics are dropped, as their ids never return. Those of partitions that moved away stay.
+ * Stores the Raft terms and votes of all groups on this node. There is one store with one writer, so a group keeps its
+ * vote on whichever thread it runs. One write makes the votes of many groups durable, and replies are sent only after
+ * it.
+ *
+ * Votes of deleted topics are dropped, because topic ids are never reused. Votes of partitions that moved away are
+ * kept.
  */
 import type { Message, Post } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/domain/ids.ts'
@@ -35,12 +38,12 @@ export class Votes implements Actor<VotesMessage> {
   readonly #controller: ActorId | undefined
   /** The groups of each topic at the last check. */
   #checked = new Map<TopicId, string[]>()
-  /** Groups with something on its way to the disk: the newest of it, and how much that is. */
+  /** For each group with saves in flight, the newest request and the number of requests. */
   readonly #open = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()
 
   /**
-   * @param spendReserve  frees disk space that is kept for this
-   * @param controller    knows which topics were deleted; left out: all votes stay
+   * @param spendReserve  frees the disk space that is reserved for votes
+   * @param controller    knows which topics were deleted; without it all votes are kept
    */
   constructor (store: HardStateStore, spendReserve: () => Promise<void>, controller?: ActorId) {
     this.#store = store
@@ -109,7 +112,10 @@ export class Votes implements Actor<VotesMessage> {
     if (--open.count === 0) this.#open.delete(group)
   }
 
-  /** On a full disk the reserve is spent: a partition must be able to elect a leader, if only to serve reads. */
+  /**
+   * Saves a vote, using the reserved space if the disk is full: a partition must be able to elect a leader, if only to
+   * serve reads.
+   */
   async #save (request: SaveVote): Promise<void> {
     const { group, term, vote } = request
     const once = async (): Promise<void> =>
@@ -121,7 +127,7 @@ export class Votes implements Actor<VotesMessage> {
     } catch (error) {
       if (!isDiskFull(error)) throw error
       await this.#spendReserve()
-      // Behind a newer one, which may be on the disk by now, it would undo that.
+      // Do not retry after a newer request, which may be on disk by now and would be overwritten.
       if (this.#open.get(group)?.newest !== request) throw error
       await once()
     }
