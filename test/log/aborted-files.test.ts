@@ -1,4 +1,4 @@
-/** Files that say what aborted transactions left in closed segments: written, loaded, lost, damaged, and removed. */
+/** The `.aborted` files of closed segments: writing, loading, loss, damage and removal. */
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'

@@ -1,4 +1,4 @@
-/** Readers of committed messages: they get all that was committed below the end that they are given, and nothing of what was aborted. */
+/** Readers of committed messages receive every committed batch below their end offset, and no aborted one. */
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import type { AbortedRange } from '../../src/log/aborted-range.ts'

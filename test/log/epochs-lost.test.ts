@@ -1,4 +1,7 @@
-/** A list of terms that is damaged, gone, or of another time than the batches: by it a log would vote for anybody, or take anything. */
+/**
+ * Recovery from a leader epoch file that is damaged, missing or out of step with the batches. With wrong terms a
+ * replica would grant any vote or accept any append.
+ */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'

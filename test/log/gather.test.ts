@@ -1,4 +1,4 @@
-/** What followers get out of the append memory, against a plain list of batches; and what is lent from it, which must not change. */
+/** Compares the batches gathered for followers with a plain list, and checks that lent bytes do not change. */
 import t from 'tap'
 import fc from '../properties.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'

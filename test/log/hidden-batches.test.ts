@@ -1,4 +1,4 @@
-/** What only brokers read stands among the clients' batches: clients get past it, and never get it. */
+/** Clients read past the hidden batches in a log, and never receive them. */
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'

@@ -1,4 +1,6 @@
-/** Drives a log as its actor would: effects run after the call that handed them out, completions come back as messages. */
+/**
+ * Drives a log as its actor would: effects run after the call that emitted them, and completions return as messages.
+ */
 import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'

@@ -1,4 +1,4 @@
-/** Syncs of `interval` that end late: after a cut, a truncation, or when the log has begun anew. */
+/** Syncs under `interval` that complete late: after a disk failure, a truncation or a reset of the log. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/prng.ts'

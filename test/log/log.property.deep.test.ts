@@ -1,4 +1,6 @@
-/** The whole log against a plain array of batches: any sequence of appends, flushes, reads, cuts, crashes and restarts. */
+/**
+ * The whole log against a plain array of batches: any sequence of appends, flushes, reads, cuts, crashes and restarts.
+ */
 import t from 'tap'
 import fc from '../properties.ts'
 import { seededRandom } from '../../src/base/prng.ts'
@@ -177,7 +179,8 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
   const settleRejection = async (): Promise<void> => {
     for (let i = 0; i < 50 && host.log.rejection !== undefined; i++) {
       if (host.log.rejection === 'broken') {
-        // What a failed sync left in the page cache is trusted by whoever opens the log again: see docs/internals/storage.md, "Limits".
+        // What a failed sync left in the page cache is trusted by whoever opens the log again: see
+        // docs/internals/storage.md, "Limits".
         disk.fault = undefined
         await host.log.close()
         boot++

@@ -1,4 +1,4 @@
-/** Reads that wait for their turn: how many bytes a second they come to, in which order, and what becomes of those that find no place. */
+/** Throttled reads: their byte rate, their order, and their rejection when too many are waiting. */
 import t from 'tap'
 import { ReadThrottle } from '../../src/log/read-throttle.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'

@@ -1,4 +1,4 @@
-/** What opening a log makes of files that a crash, a bad disk or a full one left behind. */
+/** Recovery from the files that a crash, a failing disk or a full disk left behind. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset } from '../../src/base/domain/ids.ts'

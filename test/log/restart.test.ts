@@ -1,4 +1,7 @@
-/** A log that begins anew at another offset, as a follower's does that is too far behind: with work under way, and with a disk that fails or dies at any moment. */
+/**
+ * Resetting a log to another offset, as a follower does that is too far behind: with work in flight, and with a disk
+ * that fails or dies at any moment.
+ */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'

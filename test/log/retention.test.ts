@@ -1,4 +1,4 @@
-/** Retention by time where what producers say of it cannot be relied on. Files are as old as the disk's clock says. */
+/** Retention by time when producers' timestamps are unreliable. File ages come from the disk's clock. */
 import t, { type Test } from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
 import type { Offset } from '../../src/base/domain/ids.ts'
@@ -24,7 +24,10 @@ function batch (input: BatchInput, codec: Codec, maxTimestamp: number): Uint8Arr
   return made
 }
 
-/** A log of one closed segment with the batch in it, and what retention leaves of it so many days after that was written. */
+/**
+ * A log of one closed segment with the batch in it, and what retention leaves of it so many days after that was
+ * written.
+ */
 async function keptAfter (t: Test, stored: Uint8Array, days: readonly number[], reopened: boolean): Promise<boolean[]> {
   const clock = { now: written }
   const disk = new FaultyDisk({ random: seededRandom(1), wallMs: () => clock.now })

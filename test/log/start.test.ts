@@ -1,4 +1,6 @@
-/** Where a log starts for its readers, and where its files begin: what stands between is for other replicas, and for its owner's state. */
+/**
+ * The log start offset and the start of the files. The batches between them serve only replicas and the owner's state.
+ */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'

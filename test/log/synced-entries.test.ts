@@ -1,4 +1,4 @@
-/** Entries that a group cannot do without are on disk before they count as written, whatever `flush` says. */
+/** Entries that a Raft group must not lose are synced before they count as written, in every flush mode. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/prng.ts'

@@ -1,4 +1,4 @@
-/** What one write of a log takes: recovery relies on how far apart its batches may begin. */
+/** The size of a group write. Recovery relies on the limit on how far apart its batches may begin. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'

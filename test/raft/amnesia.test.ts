@@ -1,7 +1,4 @@
-/**
- * Voters that may have forgotten something in the middle of a change of members: they count by a configuration that the others have left,
- * or that only they still have.
- */
+/** Voters with amnesia during a membership change, whose configuration the others have left or no longer have. */
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import { isJoint, votersOnly } from '../../src/raft/configuration.ts'

@@ -1,4 +1,7 @@
-/** Sections 5.1, 5.2 and 5.4.1 of the Raft paper (Ongaro and Ousterhout 2014), and 9.6 and 6.2 of Ongaro's thesis: who leads. */
+/**
+ * Leader election: sections 5.1, 5.2 and 5.4.1 of the Raft paper (Ongaro and Ousterhout 2014), and 9.6 and 6.2 of
+ * Ongaro's thesis.
+ */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
@@ -418,7 +421,9 @@ t.test('who has no room on its disk does not stand for election, and wakes those
   t.ok(group.leader !== undefined && group.leader.self !== 1, 'another leads')
 })
 
-/** Term and vote take so long to become durable here; what is to be saved meanwhile waits for that, the newest alone. */
+/**
+ * Term and vote take so long to become durable here; what is to be saved meanwhile waits for that, the newest alone.
+ */
 class SlowVotes {
   readonly #member: Member
   readonly #ticks: number

@@ -1,4 +1,7 @@
-/** Logs that take no batches because their disks are full: others lead; if there are none, somebody does for those who read, until there is room. */
+/**
+ * Members with full disks leave leadership to others. If all disks are full, one leads to serve reads until there is
+ * free space.
+ */
 import t from 'tap'
 import type { MemberId, Term } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

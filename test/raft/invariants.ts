@@ -1,4 +1,4 @@
-/** What must hold of a group whatever happens to it: section 5 of the Raft paper, figure 3, and what an acknowledgement promises. */
+/** The invariants of a group: figure 3 of the Raft paper, and the durability that an acknowledgement promises. */
 import type { MemberId } from '../../src/base/domain/ids.ts'
 import { type Configuration, hasQuorum, isVoter } from '../../src/raft/configuration.ts'
 import type { Member } from './kit.ts'
@@ -26,7 +26,10 @@ export interface Seen {
   readonly durableTip: Tip
 }
 
-/** What is known of the time before: who led in which term, and what was ever committed, with the term it was first seen in. */
+/**
+ * What is known of the time before: who led in which term, and what was ever committed, with the term it was first seen
+ * in.
+ */
 export interface Memory {
   readonly leaders: ReadonlyArray<readonly [term: number, member: number]>
   readonly committed: ReadonlyArray<readonly [batch: Batch, term: number]>
@@ -56,7 +59,8 @@ export function see ({ self, raft, log }: Member): Seen {
 }
 
 /**
- * @param changing  members come and go, or somebody has lost something: what is committed need not be on the disks of a majority of all
+ * @param changing  members come and go, or somebody has lost something: what is committed need not be on the disks of a
+ *   majority of all
  * @returns what is known now, or what is wrong
  */
 export function check (members: readonly Seen[], memory: Memory, changing: boolean): Memory | string {
@@ -100,8 +104,8 @@ function isOnMajority (members: readonly Seen[], batch: Batch): boolean {
 }
 
 /**
- * Some member without the batch has a log that those would vote for who make a majority in its own eyes. That is leader completeness
- * before anybody was elected, so a shorter way shows it.
+ * Some member without the batch has a log that those would vote for who make a majority in its own eyes. That is leader
+ * completeness before anybody was elected, so a shorter way shows it.
  */
 function couldLose (members: readonly Seen[], batch: Batch): boolean {
   return members.some(member => {

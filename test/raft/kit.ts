@@ -1,4 +1,7 @@
-/** Members of a Raft group on logs in memory, and a bag with the messages between them. Nothing happens by itself: tests say what is durable and what arrives. */
+/**
+ * Members of a Raft group with in-memory logs, and a bag of the messages in flight. Nothing happens by itself: the test
+ * decides which writes become durable and which messages arrive.
+ */
 import { assert } from '../../src/base/assert.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { type Configuration, noMember, votersOnly } from '../../src/raft/configuration.ts'
@@ -292,7 +295,10 @@ export class Member implements RaftPort {
     this.raft = this.start(options.highWatermark ?? log.startOffset, options.amnesia)
   }
 
-  /** Gives it a log, all durable, as if it had been through these terms: `1 1 2` are three batches. It starts anew with that. */
+  /**
+   * Gives it a log, all durable, as if it had been through these terms: `1 1 2` are three batches. It starts anew with
+   * that.
+   */
   fill (terms: string, saved: { readonly term?: number, readonly vote?: number } = {}): void {
     for (const term of terms.split(' ').filter(word => word !== '').map(Number)) {
       const base = this.log.endOffset
@@ -364,7 +370,10 @@ export class Group {
     this.collect()
   }
 
-  /** Lets disks work and messages arrive until nothing is left to do. Messages for which `arrives` does not hold are lost. */
+  /**
+   * Lets disks work and messages arrive until nothing is left to do. Messages for which `arrives` does not hold are
+   * lost.
+   */
   settle (arrives: (message: RaftMessage) => boolean = () => true): void {
     for (let round = 0; round < 1_000; round++) {
       for (const member of this.members.values()) if (!member.crashed) member.work()

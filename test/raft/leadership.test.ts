@@ -1,4 +1,4 @@
-/** Sections 3.10 (transfer) and 6.4 (read index) of Ongaro's thesis; groups that sleep and wake; voters that have forgotten. */
+/** Leadership transfer and ReadIndex (3.10 and 6.4 of Ongaro's thesis), sleeping groups, and voters with amnesia. */
 import t from 'tap'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { isJoint } from '../../src/raft/configuration.ts'
@@ -543,7 +543,8 @@ t.test('whose doubt ended by time alone does not lead while somebody with more w
   t.equal(group.at(1).raft.highWatermark, 2, 'with what 2 is about to lose')
   group.at(1).restart()
   group.at(2).restart({ amnesia: 'maybe', lost: 1 as Offset })
-  // 1 and 3, which have forgotten nothing, do not reach each other; and what 1 asks does not arrive just when the doubt ends.
+  // 1 and 3, which have forgotten nothing, do not reach each other; and what 1 asks does not arrive just when the doubt
+  // ends.
   const reaches = ({ from, to }: RaftMessage): boolean => from + to !== 4
   group.run(90, reaches)
   t.ok(group.at(2).raft.amnesia)

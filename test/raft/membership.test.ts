@@ -1,4 +1,7 @@
-/** Section 6 of the Raft paper and chapter 4 of Ongaro's thesis: groups change their members, by learners and joint consensus. */
+/**
+ * Section 6 of the Raft paper and chapter 4 of Ongaro's thesis: groups change their members, by learners and joint
+ * consensus.
+ */
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
@@ -404,7 +407,10 @@ t.test('configurations: the newest counts, those that may count again are kept',
 
 // ---- who comes later, and begins as one that has forgotten
 
-/** Member 1 leads, with a log; member 2 comes, and the controller means `target`. Messages are small: it is behind for a while. */
+/**
+ * Member 1 leads, with a log; member 2 comes, and the controller means `target`. Messages are small: it is behind for a
+ * while.
+ */
 function newcomer (target: readonly number[]): Group {
   const group = new Group([1], { limits: { inflightMessagesMax: 2, messageBytesMax: 1000 } })
   group.elect(1)

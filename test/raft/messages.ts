@@ -1,4 +1,4 @@
-/** Raft messages of all kinds, for whoever carries them. */
+/** Sample Raft messages of every kind, for tests of codecs and transports. */
 import fc from '../properties.ts'
 import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

@@ -1,4 +1,7 @@
-/** Every way that small groups can go, up to some length: see model.ts. `npm run raft:model -- --states 1000000` goes further. */
+/**
+ * Explores every execution of small groups up to a bounded length; see model.ts. `npm run raft:model -- --states
+ * 1000000` goes further.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,8 +1,10 @@
 /**
- * Looks at every way that a small group can go: what arrives, in which order, twice or never; what becomes durable when; who
- * tries to lead, who crashes. Breadth first, so that what it finds is as short as it can be. A member's state is
- * written down as text and gets a number, and so does each message: a state of the group is a few numbers, and what a command
- * does to a member is computed once, however many states of the group it is part of.
+ * A model checker that explores every execution of a small group: messages that are reordered, duplicated or lost,
+ * writes that become durable at any time, campaigns and crashes. The search is breadth first, so a counterexample is as
+ * short as possible.
+ *
+ * Each member state and each message is serialized and numbered, so a state of the group is a few numbers. The effect
+ * of a command on a member state is computed once, however many group states contain it.
  */
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
@@ -38,9 +40,15 @@ export interface Exploration {
   readonly bagMax?: number
   /** No leader of a later term. */
   readonly termMax?: number
-  /** Also answers of terms that their receiver has durably left stay on their way: it drops them, and that is shown with this. */
+  /**
+   * Also answers of terms that their receiver has durably left stay on their way: it drops them, and that is shown with
+   * this.
+   */
   readonly keepsOldResponses?: boolean
-  /** The members change, or somebody has lost something: what is committed is not always on the disks of a majority of all. */
+  /**
+   * The members change, or somebody has lost something: what is committed is not always on the disks of a majority of
+   * all.
+   */
   readonly changing?: boolean
   /** What was committed before, and is not seen any more where it begins. */
   readonly memory?: Memory

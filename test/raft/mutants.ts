@@ -1,4 +1,4 @@
-/** Bugs that are planted to see that the checks find them: each is a small change of the machine's text, and where to look for it. */
+/** Mutants that the checks must find. Each is a small change to the source text, with the scenario that exposes it. */
 import type { Budget } from './model.ts'
 import type { Change } from './variants.ts'
 

@@ -1,7 +1,7 @@
 /**
- * Long runs of groups that lose, double and delay messages, whose members crash, whose disks fail, whose logs are cut off below, that
- * change their members and hand over. After each step the invariants hold; once all is well the group comes to rest. A failure
- * prints its seed: `RAFT_SEED=123 node test/raft/random.deep.test.ts` plays that one alone.
+ * Long random runs with lost, duplicated and delayed messages, crashes, disk failures, retention, membership changes
+ * and leadership transfers. The invariants must hold after each step, and the group must converge once the faults end.
+ * A failure prints its seed, and `RAFT_SEED=123 node test/raft/random.deep.test.ts` replays it.
  */
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
@@ -44,7 +44,8 @@ class Run {
   constructor (seed: number) {
     this.random = seededRandom(seed)
     const likely = (probability: number): boolean => this.random.next() < probability
-    // One voter that has lost its memory is borne by three or more; and who may forget is never the only one that remembers.
+    // One voter that has lost its memory is borne by three or more; and who may forget is never the only one that
+    // remembers.
     const amnesia = likely(0.2)
     this.shape = {
       changing: !amnesia && likely(0.5),

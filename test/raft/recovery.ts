@@ -1,4 +1,4 @@
-/** Whether a group, whatever state it is in, comes to rest well once everybody runs, disks work and messages arrive. */
+/** Checks that a group converges from any state once all members run, disks work and messages arrive. */
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Group } from './kit.ts'
 
@@ -63,7 +63,8 @@ function unrest (group: Group): string | undefined {
   for (const id of [...voters, ...learners]) {
     const { raft, log } = group.members.get(id)!
     if (raft.term !== leader.raft.term || raft.leader !== leader.self) return `${id} does not follow`
-    // A leader that has not written in its term says nothing about what an older one left behind the end of its own log.
+    // A leader that has not written in its term says nothing about what an older one left behind the end of its own
+    // log.
     if (log.durableEnd < end || (log.endOffset !== end && leader.log.lastTerm === leader.raft.term)) {
       return `${id} has another log`
     }

@@ -1,4 +1,6 @@
-/** Sections 5.3, 5.4.2, 5.4.3, 5.5 and 7 of the Raft paper, figures 7 and 8, and what RingMQ adds: how a log becomes the same everywhere. */
+/**
+ * Log replication: sections 5.3, 5.4.2, 5.4.3, 5.5 and 7 and figures 7 and 8 of the Raft paper, and RingMQ's additions.
+ */
 import t from 'tap'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import type { AppendEntries, EntriesAppended, RaftMessage } from '../../src/raft/messages.ts'
@@ -449,7 +451,7 @@ t.test('7: a log that begins anew under one leader is still good under the next'
   t.equal(group.at(3).raft.highWatermark, group.at(2).log.endOffset)
 })
 
-t.test("DESIGN 1.7: a fresh topic's first message has offset 0", async t => {
+t.test("a fresh topic's first message has offset 0", async t => {
   for (const ids of [[1], [1, 2, 3]]) {
     const group = new Group(ids)
     group.elect(1)
@@ -459,7 +461,7 @@ t.test("DESIGN 1.7: a fresh topic's first message has offset 0", async t => {
   }
 })
 
-t.test('DESIGN 1.7: a leader change is written to a log that is not empty, in a group of several voters, and commits what was before', async t => {
+t.test('with several voters, a leader change is appended to a non-empty log and commits older entries', async t => {
   const group = new Group([1, 2, 3])
   for (const one of [1, 2, 3]) group.at(one).fill('1 1', { term: 4 })
   group.elect(1)
@@ -467,7 +469,7 @@ t.test('DESIGN 1.7: a leader change is written to a log that is not empty, in a 
   t.equal(group.at(1).raft.highWatermark, 3)
 })
 
-t.test('DESIGN 1.7: a single voter writes none, and commits what is durable, whatever its term', async t => {
+t.test('a single voter appends no leader change, and commits durable entries of any term', async t => {
   const group = new Group([1])
   group.at(1).fill('1 2')
   group.elect(1)

@@ -1,4 +1,4 @@
-/** Where the model begins, and what may happen from there: each shows some part of the machine within few steps. */
+/** The initial states and permitted steps of the model checker. Each scenario reaches one part of Raft in few steps. */
 import { assert } from '../../src/base/assert.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { type GroupOptions, Group, type Machine } from './kit.ts'
@@ -205,7 +205,10 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
     return { group, budget: { crash: 2, tick: 3 }, bagMax: 4, changing: true }
   },
 
-  /** One wrote that it leaves two, and crashed; the other went on with a third, which is gone by now, and needs that vote. */
+  /**
+   * One wrote that it leaves two, and crashed; the other went on with a third, which is gone by now, and needs that
+   * vote.
+   */
   'a removed voter and a newer term': machine => {
     const group = new Group([1, 2], {
       ...clockless,

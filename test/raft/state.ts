@@ -1,6 +1,6 @@
 /**
- * Copies members and writes down everything that their future depends on. It walks over the machine's own fields, so a field
- * that is added there is part of the state by itself; variants.ts makes them visible.
+ * Copies members and writes down everything that their future depends on. It walks over the machine's own fields, so a
+ * field that is added there is part of the state by itself; variants.ts makes them visible.
  */
 import type { Member } from './kit.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
@@ -8,7 +8,9 @@ import { batchOf } from './memory-log.ts'
 
 type Fields = Record<string, unknown>
 
-/** Never changed once they are made: shared between copies, and no part of what distinguishes two states of one member. */
+/**
+ * Never changed once they are made: shared between copies, and no part of what distinguishes two states of one member.
+ */
 const constant: ReadonlySet<string> = new Set(['self', 'timing', 'limits', 'options', 'log', 'port', '_port'])
 
 export function cloneMember (member: Member): Member {

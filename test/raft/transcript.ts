@@ -1,6 +1,6 @@
 /**
- * Plays a transcript: a text of commands, each followed by what it made the members do. Lines that begin with `>` are commands,
- * those that begin with two spaces are what was seen, the rest is for the reader.
+ * Plays a transcript: a text of commands, each followed by what it made the members do. Lines that begin with `>` are
+ * commands, those that begin with two spaces are what was seen, the rest is for the reader.
  *
  * ```
  * > group 3 [voters=1,2] [outgoing=1] [learners=3] [election=10] [heartbeat=2] [inflight=1000] [message=500] [no-check-quorum]

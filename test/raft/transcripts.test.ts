@@ -1,4 +1,7 @@
-/** What the machine does, as text to read: see transcript.ts. `npm run transcripts:rewrite` writes down what it does now, to be reviewed as a difference. */
+/**
+ * Compares Raft's behaviour with readable transcripts; see transcript.ts. `npm run transcripts:rewrite` records the
+ * current behaviour, to be reviewed as a diff.
+ */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,4 @@
-/** What is noted of logs that lost something: it outlives starts, until the other replicas have made them whole. */
+/** Amnesia notes survive restarts until the log has caught up with the other replicas. */
 import t from 'tap'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'

@@ -1,4 +1,4 @@
-/** One step of a key at a time: what comes meanwhile waits in order, and all keys share the bound. */
+/** Each key runs one step at a time. Other requests wait in order, under a limit that all keys share. */
 import t from 'tap'
 import { BusyKeys } from '../../src/replica/busy-keys.ts'
 import type { Decided } from '../../src/replica/log-entries.ts'

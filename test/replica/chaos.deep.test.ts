@@ -1,7 +1,7 @@
 /**
- * A group whose brokers die, lose power, are cut off, have disks that fail or fill up, give up old batches and change who they are, all
- * by chance. Nothing that was committed is ever lost or another; when it is over, all hold the same. CHAOS_SEEDS=7,8 runs these,
- * CHAOS_RUNS=500 so many, CHAOS_DEEDS=100 makes each longer.
+ * A group under random crashes, power losses, partitions, failing or full disks, retention and membership changes. No
+ * committed entry may be lost or changed, and all logs must be equal at the end. CHAOS_SEEDS=7,8 selects seeds,
+ * CHAOS_RUNS=500 sets the number of runs, and CHAOS_DEEDS=100 sets their length.
  */
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'

@@ -1,4 +1,7 @@
-/** Replicas whose disks fail, fill up or forget: they step back, recover, and help to elect nobody whom they should not. */
+/**
+ * Replicas whose disks fail, fill up or lose data step down, recover, and never elect a leader that lacks committed
+ * entries.
+ */
 import t from 'tap'
 import type { MemberId } from '../../src/base/domain/ids.ts'
 import { segmentPath } from '../../src/log/segment.ts'

@@ -1,6 +1,7 @@
 /**
- * Brokers of one Raft group in virtual time: each an actor system with its own disk, votes and links; the links carry Raft messages
- * as bytes, and lose, double or delay them as a test says. Which actor owns the replica is for the test to choose.
+ * Brokers of one Raft group in virtual time: each an actor system with its own disk, votes and links; the links carry
+ * Raft messages as bytes, and lose, double or delay them as a test says. Which actor owns the replica is for the test
+ * to choose.
  */
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/domain/ids.ts'

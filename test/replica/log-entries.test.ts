@@ -1,4 +1,4 @@
-/** What is committed of a log is applied, and each who waits for that is told once. */
+/** Committed entries are applied, and each waiting callback is called once. */
 import t from 'tap'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'

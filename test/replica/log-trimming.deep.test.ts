@@ -1,4 +1,6 @@
-/** A state machine's log is emptied again and again while brokers crash and disks fail: nothing acknowledged is lost. */
+/**
+ * A state machine's log is emptied again and again while brokers crash and disks fail: nothing acknowledged is lost.
+ */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import { seededRandom } from '../../src/base/prng.ts'

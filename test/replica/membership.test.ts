@@ -1,4 +1,4 @@
-/** Groups that change who they are, and who leads them: over restarts, and when retention takes the batches that said so. */
+/** Membership and leadership changes, across restarts and after retention has removed the configuration batches. */
 import t from 'tap'
 import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import type { Node } from './kit.ts'

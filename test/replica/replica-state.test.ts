@@ -1,4 +1,4 @@
-/** Who is in a group, as its log says it: over snapshots, cuts and logs that begin anew. */
+/** The configurations derived from a log, across snapshots, truncations and resets. */
 import t from 'tap'
 import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
 import { encode } from '../../src/base/encoding/msgpack.ts'

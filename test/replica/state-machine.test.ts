@@ -1,4 +1,7 @@
-/** A state machine on a replicated log: the same state everywhere, and everybody who asked is told once, through whatever happens to leaders and disks. */
+/**
+ * A state machine on a replicated log has the same state on every replica, and each request gets exactly one reply,
+ * despite leader changes and disk failures.
+ */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import { offsetName } from '../../src/log/segment.ts'

@@ -1,6 +1,6 @@
 /**
- * Decisions whose entries go through a log: it commits them when the test says so, or never, and another coordinator takes over with what is
- * committed. The successor's table is the one of a replica that has read everything as bytes.
+ * Decisions whose entries go through a log: it commits them when the test says so, or never, and another coordinator
+ * takes over with what is committed. The successor's table is the one of a replica that has read everything as bytes.
  */
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import type { Decided, StateMachine } from '../../src/replica/log-entries.ts'

@@ -1,4 +1,4 @@
-/** A broker that comes back gets what it lacks at a bounded pace; those that are there do not wait for that. */
+/** A returning broker catches up at a limited rate, without delaying the replicas that are in sync. */
 import t from 'tap'
 import { ValuesCluster } from './values.ts'
 

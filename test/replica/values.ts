@@ -1,4 +1,7 @@
-/** The plainest owner of a replica: it appends values, derives the list of them from the log, and watches that nothing committed is ever another. */
+/**
+ * The simplest owner of a replica. It appends values, derives their list from the log, and checks that no committed
+ * value changes.
+ */
 import type { Message } from '../../src/base/effect.ts'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'

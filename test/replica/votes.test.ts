@@ -1,4 +1,4 @@
-/** Terms and votes on their way to the disk: in order, also when the disk is full and some are tried again. */
+/** Terms and votes reach the disk in order, even when the disk is full and some saves are retried. */
 import t from 'tap'
 import { tellDeleted } from '../../src/actors/controller/group-topics.ts'
 import { MetadataState } from '../../src/actors/controller/metadata/state.ts'
