@@ -195,7 +195,7 @@ export class Log extends ReadableLog implements Effect {
    * @returns the batch's base offset
    */
   append (batch: Uint8Array, term: Term, lastOffsetDelta: number, maxTimestamp: number): Offset {
-    assert(this.#rejection === undefined, 'nothing is appended while the log refuses')
+    assert(this.#rejection === undefined, 'the log accepts appends')
     const { segmentBytesMax, indexIntervalBytes } = this.#config
     const { epochs } = this.#files
     const base = this.#logEndOffset
@@ -401,7 +401,7 @@ export class Log extends ReadableLog implements Effect {
     this.#cutWanted = this.#truncateWanted = this.#restartWanted = undefined
     const copies = (reason === 'sync-failed' || files.isSuspect) && files.flush !== 'os'
     const end = copies ? files.synced : files.written
-    assert(end.offset <= files.written.offset, 'a cut brings nothing back')
+    assert(end.offset <= files.written.offset, 'a cut does not extend the log')
     if (end.segmentBase !== files.writing.base) return this.#break()
     this.#appender.clear()
     files.cutTo(end)
@@ -444,7 +444,7 @@ export class Log extends ReadableLog implements Effect {
    */
   truncate (offset: Offset, out: EffectSink): void {
     assert(offset >= this.highWatermark && offset <= this.#logEndOffset, 'only what is not committed is truncated')
-    assert(this.#rejection === undefined, 'nothing else is going on')
+    assert(this.#rejection === undefined, 'the log is writable')
     this.#rejection = 'truncating'
     this.#truncateWanted = offset
     if (this.#busy === 'no') this.#next(out)
@@ -458,7 +458,7 @@ export class Log extends ReadableLog implements Effect {
   restart (restart: LogRestart, out: EffectSink): void {
     assert(
       this.#rejection === undefined && restart.offset > this.logStartOffset,
-      'nothing else is going on, and the start never goes back'
+      'the log is writable, and its start never decreases'
     )
     this.#rejection = 'truncating'
     this.#restartWanted = restart

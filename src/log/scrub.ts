@@ -55,7 +55,7 @@ export class Scrubber {
       segmentBase,
       position: result.endPosition,
       offset: result.endOffset,
-      reason: 'a closed segment holds bytes that are no batch'
+      reason: 'a closed segment contains invalid bytes'
     }
   }
 }

@@ -233,7 +233,7 @@ export class SegmentReader {
       const { id } = await file.stat()
       if (id !== plan.fileId) {
         await file.close()
-        throw Object.assign(new Error(`${key} was replaced: ask for a new plan`), { code: 'ESTALE' })
+        throw Object.assign(new Error(`${key} was replaced after the read was planned`), { code: 'ESTALE' })
       }
       open = {
         key,

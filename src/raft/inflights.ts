@@ -40,7 +40,7 @@ export class Inflights {
   }
 
   add (endOffset: Offset, bytes: number): void {
-    assert(!this.full, 'the caller asks for room first')
+    assert(!this.full, 'the caller checks the in-flight limits first')
     const slot = (this.#head + this.#count++) & (this.#countMax - 1)
     this.#ends[slot] = endOffset
     this.#sizes[slot] = bytes

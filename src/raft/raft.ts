@@ -84,7 +84,7 @@ export class Raft implements Member {
   readonly #amnesia: Amnesia
 
   constructor (options: RaftOptions) {
-    assert(options.term >= options.log.lastTerm, 'a term that the log has seen has begun')
+    assert(options.term >= options.log.lastTerm, 'the term is at least the last term of the log')
     this.self = options.self
     this.log = options.log
     this.port = options.port
@@ -551,8 +551,7 @@ export class Raft implements Member {
     const { voters, outgoing, learners } = this.configurations.current
     const joint = isJoint(this.configurations.current) ? ` out ${outgoing.join(',')}` : ''
     const learning = learners.length > 0 ? ` learning ${learners.join(',')}` : ''
-    return `${this.self} ${this.role} term ${this.term} leader ${this.leader} end ${this.log.endOffset} hw ${this.highWatermark} voters ${
-      voters.join(',')
-    }${joint}${learning}`
+    return `${this.self} ${this.role} term ${this.term} leader ${this.leader} end ${this.log.endOffset} ` +
+      `hw ${this.highWatermark} voters ${voters.join(',')}${joint}${learning}`
   }
 }

@@ -127,7 +127,7 @@ function writeEnd (
 
 function writeEntries (message: AppendEntries, bytes: Uint8Array, view: DataView, offset: number): number {
   const { batches } = message
-  assert(batches.length <= piecesMax, 'more pieces than a receiver takes')
+  assert(batches.length <= piecesMax, 'the pieces are within the limit of the receiver')
   view.setFloat64(offset + 16, message.offset, true)
   view.setFloat64(offset + 24, message.highWatermark, true)
   view.setFloat64(offset + 32, message.endOffset, true)

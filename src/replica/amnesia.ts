@@ -56,7 +56,7 @@ export class ReplicaAmnesia {
    */
   diverge (offset: Offset, out: Outbox): void {
     if (this.#notes === undefined) {
-      throw new Error(`what is committed is never cut: the leader has something else at offset ${offset}`)
+      throw new Error(`committed entries are never truncated, but the leader conflicts at offset ${offset}`)
     }
     if (this.#divergedAt === undefined) out.effect(this.#notes.diverged)
     this.#divergedAt = offset
@@ -83,7 +83,8 @@ export class ReplicaAmnesia {
           break
         }
         throw new Error(
-          `the leader has something else at offset ${this.#divergedAt}, which was committed here: others have lost it, and this log is given up`
+          `the log diverges from the leader's at offset ${this.#divergedAt}, which was committed here: ` +
+            'other replicas have lost that entry, so this log is discarded'
         )
     }
   }

@@ -518,13 +518,13 @@ export class Replica {
       },
       truncate: end => this.log.truncate(end, this.#out),
       stray: offset => {
-        assert(!this.#options.alwaysSynced, 'what is committed is never cut')
+        assert(!this.#options.alwaysSynced, 'committed entries are never truncated')
         this.#amnesia.diverge(offset, this.#out)
       },
       load: (to, offset, endOffset, bytesMax) => this.#out.effect(this.#load(to, offset, endOffset, bytesMax)),
       snapshot: () => {
         const offset = this.state.appliedEnd ?? this.log.firstOffset
-        assert(offset >= this.log.firstOffset, 'the owner has taken in what the log no longer has')
+        assert(offset >= this.log.firstOffset, 'the owner has applied all deleted entries')
         return { offset, state: this.state.snapshot(offset) }
       },
       reset: (offset, previousTerm, state) => {

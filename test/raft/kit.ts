@@ -116,7 +116,7 @@ export class Member implements RaftPort {
     return false
   }
   stray (offset: Offset): void {
-    throw new Error(`what is committed is never cut: ${offset}`)
+    throw new Error(`committed entries are never truncated: ${offset}`)
   }
 
   append (bytes: readonly Uint8Array[], from: Offset): void {
@@ -166,7 +166,7 @@ export class Member implements RaftPort {
   }
 
   reset (offset: Offset, previousTerm: Term, state: Uint8Array): void {
-    assert(this.log.writable, 'nothing else is going on')
+    assert(this.log.writable, 'the log is writable')
     this.log.writable = false
     this.resetting = {
       offset,

@@ -138,7 +138,7 @@ export class MemoryLog implements RaftLog {
   }
 
   append (batch: Batch): void {
-    assert(this.writable, 'nothing is appended while the log refuses')
+    assert(this.writable, 'the log accepts appends')
     assert(batch.base === this.endOffset, 'a batch begins where the log ends')
     assert(batch.term >= this.lastTerm && batch.end > batch.base, 'terms and offsets only grow')
     this.batches = [...this.batches, batch]

@@ -95,7 +95,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     changes: change('raft.ts', 'return !isLonger(this.log, message)', 'return message.endOffset >= this.log.endOffset'),
     scenario: 'a long old log',
     budget: { campaign: 1 },
-    found: /leader completeness|state-machine safety|what is committed is never cut/
+    found: /leader completeness|state-machine safety|committed entries are never truncated/
   },
   "what an earlier leader's word made of the log counts in the next term": {
     changes: change('raft.ts', 'if (term > this.term) this.#follower.begin()', ''),
