@@ -60,10 +60,10 @@ export class ReadThrottle {
   /** Drops the waiting reads without starting them. */
   close (): void {
     this.#waiting = []
-    this.#rest()
+    this.#stopTimer()
   }
 
-  #rest (): void {
+  #stopTimer (): void {
     this.#stop?.()
     this.#stop = undefined
   }
@@ -80,6 +80,6 @@ export class ReadThrottle {
         this.#bytes += bytesMax - bytes
       })
     }
-    if (this.#waiting.length === 0) this.#rest()
+    if (this.#waiting.length === 0) this.#stopTimer()
   }
 }

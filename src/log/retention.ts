@@ -136,7 +136,7 @@ export class Retention {
     }
     this.#jobs.start('retention', out, async () => {
       for (const segment of closed) {
-        await this.#learn(segment, oldestMs, moment.wallMs)
+        await this.#loadTimestamps(segment, oldestMs, moment.wallMs)
         if (isTooOld(segment, oldestMs, moment.wallMs) === false) break
       }
       return moment
@@ -150,7 +150,7 @@ export class Retention {
     return segments.slice(0, Math.max(0, segments.indexOf(writing)))
   }
 
-  async #learn (segment: Segment, oldestMs: number, wallMs: number): Promise<void> {
+  async #loadTimestamps (segment: Segment, oldestMs: number, wallMs: number): Promise<void> {
     const { directory } = this.#files
     const { base, size, version } = segment
     const path = segmentPath(directory, base, 'log')

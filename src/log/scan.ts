@@ -175,10 +175,10 @@ function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefin
   if (isControl(bytes, at)) return -1
   return untimedMs === undefined
     ? maxTimestampOf(bytes, at)
-    : youngestRecord(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
+    : maxRecordTimestamp(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
 }
 
-function youngestRecord (batch: Uint8Array, untimedMs: number): number {
+function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
   if (isLogAppendTime(batch, 0)) return maxTimestampOf(batch, 0)
   const records = new RecordScan()
   try {

@@ -175,7 +175,7 @@ export class Reading {
       if (nextOffsetOf(bytes, at) <= offset) continue
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
       if (!this.#isLeftOut(bytes, at)) break
-      this.#passOver(bytes, at, size)
+      this.#skip(bytes, at, size)
       if (this.#hiddenBytes >= hiddenBytesMax) return this.#finish(undefined)
     }
     if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
@@ -213,7 +213,7 @@ export class Reading {
       (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
   }
 
-  #passOver (bytes: Uint8Array, at: number, size: number): void {
+  #skip (bytes: Uint8Array, at: number, size: number): void {
     this.#hiddenBytes += size
     this.#hiddenEndOffset = nextOffsetOf(bytes, at)
     this.#hiddenEnd = this.#position + at + size

@@ -100,7 +100,7 @@ export async function findTimestamp (
   plan: TimestampPlan,
   decompress?: Decompress
 ): Promise<TimestampFound | undefined> {
-  if (plan.timestamp === Infinity) return findYoungest(disk, plan, decompress)
+  if (plan.timestamp === Infinity) return findMaxTimestamp(disk, plan, decompress)
   for (const view of plan.segments) {
     if (view.maxTimestamp !== undefined && view.maxTimestamp < plan.timestamp) continue
     const found = await findIn(disk, plan, view, decompress)
@@ -109,7 +109,7 @@ export async function findTimestamp (
   return undefined
 }
 
-async function findYoungest (
+async function findMaxTimestamp (
   disk: Disk,
   plan: TimestampPlan,
   decompress?: Decompress

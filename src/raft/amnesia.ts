@@ -60,21 +60,21 @@ export class Amnesia {
   /** The members that were heard in the current window. */
   readonly #heard = new Set<MemberId>()
   /** Whether entries may still be missing. Stays true after a timeout, until the voter catches up or hears a leader. */
-  #lossy: boolean
+  #mayLackEntries: boolean
   /** The ticks left for which this voter does not campaign, in favour of a candidate with a longer log (rule 2). */
   #yieldTicks = 0
   /** The campaigning members with their latest log ends, for the current window and for the previous one. */
-  #whole = new Map<MemberId, LogEnd>()
-  #wholeBefore = new Map<MemberId, LogEnd>()
+  #candidates = new Map<MemberId, LogEnd>()
+  #candidatesBefore = new Map<MemberId, LogEnd>()
   /**
    * How long a majority has been campaigning (rule 1), in units that reach `quorumWindowsMax` when the wait is over.
    */
-  #wanted = 0
+  #campaignTime = 0
 
   constructor (how: 'maybe' | 'surely' | undefined, self: MemberId, electionTicks: number) {
     this.#self = self
     this.#windowTicks = 2 * electionTicks
-    this.#lossy = how !== undefined
+    this.#mayLackEntries = how !== undefined
     this.#windows = how === undefined ? 0 : how === 'surely' ? Infinity : windowsMax
   }
 
@@ -105,15 +105,15 @@ export class Amnesia {
     const isHeard = (member: MemberId): boolean => member === this.#self || this.#heard.has(member)
     const { voters, outgoing, learners } = configuration
     const allVoters = [...voters, ...outgoing, ...intendedMembers].every(isHeard)
-    const isWanted = hasQuorum(configuration, voter => this.#whole.has(voter))
+    const isCampaigning = hasQuorum(configuration, voter => this.#candidates.has(voter))
     // The short wait also requires all learners to be heard, because a learner may have been promoted since.
-    this.#wanted = !isWanted
+    this.#campaignTime = !isCampaigning
       ? 0
-      : this.#wanted + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
-    this.#wholeBefore = this.#whole
-    this.#whole = new Map()
-    if (isWanted && this.prefers(own)) this.#windows = 0
-    else if (isWanted) this.#wait()
+      : this.#campaignTime + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
+    this.#candidatesBefore = this.#candidates
+    this.#candidates = new Map()
+    if (isCampaigning && this.prefers(own)) this.#windows = 0
+    else if (isCampaigning) this.#restartWait()
     else if (allVoters) this.#windows--
     else if (
       this.#windows !== Infinity &&
@@ -129,14 +129,14 @@ export class Amnesia {
 
   /** Starts amnesia of the kind `maybe`, or restarts its wait. The kind `surely` stays in force. */
   begin (): void {
-    this.#lossy = true
-    this.#whole.clear()
-    this.#wholeBefore.clear()
-    this.#ticks = this.#wanted = 0
-    this.#wait()
+    this.#mayLackEntries = true
+    this.#candidates.clear()
+    this.#candidatesBefore.clear()
+    this.#ticks = this.#campaignTime = 0
+    this.#restartWait()
   }
 
-  #wait (): void {
+  #restartWait (): void {
     this.#windows = Math.max(this.#windows, windowsMax)
     this.#quorumWindows = quorumWindowsMax
   }
@@ -144,7 +144,7 @@ export class Amnesia {
   /** Ends amnesia, because the voter has caught up, or has found a leader after its amnesia timed out. */
   end (): void {
     this.#windows = this.#yieldTicks = 0
-    this.#lossy = false
+    this.#mayLackEntries = false
   }
 
   heardLeader (): void {
@@ -157,14 +157,14 @@ export class Amnesia {
    * @param isAhead  whether the candidate's log is longer than this voter's
    */
   heardCandidate (member: MemberId, { lastTerm, endOffset }: LogEnd, isAhead: boolean): void {
-    if (this.#lossy && isAhead) this.#yieldTicks = windowsMax * this.#windowTicks
-    if (this.lasts) this.#whole.set(member, { lastTerm, endOffset })
+    if (this.#mayLackEntries && isAhead) this.#yieldTicks = windowsMax * this.#windowTicks
+    if (this.lasts) this.#candidates.set(member, { lastTerm, endOffset })
   }
 
   /** Whether a candidate with this log end may get the vote despite amnesia (rule 1). */
   prefers (end: LogEnd): boolean {
-    const isShorter = (other: LogEnd): boolean => isLonger(other, end)
-    return this.#windows !== Infinity && this.#wanted >= quorumWindowsMax &&
-      ![...this.#wholeBefore.values(), ...this.#whole.values()].some(isShorter)
+    const beatsCandidate = (other: LogEnd): boolean => isLonger(other, end)
+    return this.#windows !== Infinity && this.#campaignTime >= quorumWindowsMax &&
+      ![...this.#candidatesBefore.values(), ...this.#candidates.values()].some(beatsCandidate)
   }
 }

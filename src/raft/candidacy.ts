@@ -46,7 +46,7 @@ export class Candidacy {
    *   timeout, and a newer term would void all votes.
    */
   campaign (transferred: boolean): number {
-    if (this.#isCampaigning && this.#isOpen) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
+    if (this.#isCampaigning && this.#awaitsVotes) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
     this.#isCampaigning = true
     this.#transferred = transferred
     this.#votes.clear()
@@ -100,7 +100,7 @@ export class Candidacy {
   }
 
   /** Whether a voter that is not reported down has yet to respond. */
-  get #isOpen (): boolean {
+  get #awaitsVotes (): boolean {
     const { configurations: { current } } = this.#raft
     return membersOf(current).some(member =>
       isVoter(current, member) && !this.#votes.has(member) && !this.#raft.isDown(member)

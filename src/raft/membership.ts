@@ -105,10 +105,10 @@ export class Membership {
    * It must also have no amnesia and hold the configuration that added it on disk, or it would not vote.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
-    return next.voters.every(member => present.voters.includes(member) || this.#isWhole(member))
+    return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
   }
 
-  #isWhole (member: MemberId): boolean {
+  #canPromote (member: MemberId): boolean {
     const { whole, match } = this.#leader.progress.get(member)!
     return whole && match > this.#raft.configurations.offset && this.#leader.isCaughtUp(member)
   }

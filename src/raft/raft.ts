@@ -143,7 +143,7 @@ export class Raft implements Member {
     this.#elapsed++
     if (this.#elapsed >= this.#timeout) {
       if (this.#mayLead) this.campaign()
-      else this.#callOut()
+      else this.#pollMembers()
     } else if (this.role !== 'follower' && this.#elapsed % this.timing.heartbeatTicks === 0) this.#candidacy.ask()
   }
 
@@ -400,7 +400,7 @@ export class Raft implements Member {
    * with amnesia or a full disk) does this when it hears no leader. A sleeping leader responds with a heartbeat, and
    * sleeping followers of this member learn that it no longer leads.
    */
-  #callOut (): void {
+  #pollMembers (): void {
     this.#leaderlessTimeouts++
     this.#elapsed = 0
     this.#drawTimeout()

@@ -14,7 +14,7 @@ import type { Outbox } from '../runtime/actor.ts'
 import type { Decided } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'
 
-interface Line<Request> {
+interface KeyQueue<Request> {
   /** The number of steps in flight. A pause counts as one. */
   steps: number
   /** The time at which the newest step began. */
@@ -25,7 +25,7 @@ interface Line<Request> {
 export class BusyKeys<Entry, Request> {
   readonly #decisions: Decisions<Entry>
   readonly #waitingMax: number
-  readonly #lines = new Map<string, Line<Request>>()
+  readonly #queues = new Map<string, KeyQueue<Request>>()
   /** The key of each step that has completed and that {@link next} has not returned yet. */
   readonly #committed: string[] = []
   #waitingCount = 0
@@ -38,12 +38,12 @@ export class BusyKeys<Entry, Request> {
 
   /** Whether a step is in flight for the key, so that requests must {@link wait}. */
   isBusy (key: string): boolean {
-    return (this.#lines.get(key)?.steps ?? 0) > 0
+    return (this.#queues.get(key)?.steps ?? 0) > 0
   }
 
   /** Whether any request is waiting for the key. */
   isAwaited (key: string): boolean {
-    return (this.#lines.get(key)?.waiting.length ?? 0) > 0
+    return (this.#queues.get(key)?.waiting.length ?? 0) > 0
   }
 
   /**
@@ -60,10 +60,10 @@ export class BusyKeys<Entry, Request> {
 
   /** Keeps the key busy until {@link resume} is called and {@link next} has returned it. */
   pause (key: string, now: number): void {
-    const line = this.#lines.get(key) ?? { steps: 0, busySince: now, waiting: [] }
-    line.steps++
-    line.busySince = now
-    this.#lines.set(key, line)
+    const queue = this.#queues.get(key) ?? { steps: 0, busySince: now, waiting: [] }
+    queue.steps++
+    queue.busySince = now
+    this.#queues.set(key, queue)
   }
 
   resume (key: string): void {
@@ -79,14 +79,14 @@ export class BusyKeys<Entry, Request> {
   wait (key: string, request: Request, isFirst = false): void {
     assert(this.isBusy(key) && !this.isFull, 'a request waits for a busy key, within the bound')
     this.#waitingCount++
-    const { waiting } = this.#lines.get(key)!
+    const { waiting } = this.#queues.get(key)!
     if (isFirst) waiting.unshift(request)
     else waiting.push(request)
   }
 
   /** Removes a waiting request. */
   forget (key: string, request: Request): void {
-    const { waiting } = this.#lines.get(key)!
+    const { waiting } = this.#queues.get(key)!
     waiting.splice(waiting.indexOf(request), 1)
     this.#waitingCount--
   }
@@ -98,28 +98,28 @@ export class BusyKeys<Entry, Request> {
   next (): { readonly key: string, readonly busySince: number } | undefined {
     const key = this.#committed.shift()
     if (key === undefined) return undefined
-    const line = this.#lines.get(key)!
-    line.steps--
-    return { key, busySince: line.busySince }
+    const queue = this.#queues.get(key)!
+    queue.steps--
+    return { key, busySince: queue.busySince }
   }
 
   /**
    * Removes and returns the key's oldest waiting request.
-   * @param goesAlong  tells whether a request may run while other steps are in flight; by default none may
+   * @param canOverlap  tells whether a request may run while other steps are in flight; by default none may
    * @returns undefined if no request is waiting, or if the oldest must keep waiting
    */
-  take (key: string, goesAlong: (request: Request) => boolean = () => false): Request | undefined {
-    const line = this.#lines.get(key)
-    const request = line?.waiting[0]
-    if (request === undefined && line?.steps === 0) this.#lines.delete(key)
-    if (line === undefined || request === undefined || (line.steps > 0 && !goesAlong(request))) return undefined
-    line.waiting.shift()
+  take (key: string, canOverlap: (request: Request) => boolean = () => false): Request | undefined {
+    const queue = this.#queues.get(key)
+    const request = queue?.waiting[0]
+    if (request === undefined && queue?.steps === 0) this.#queues.delete(key)
+    if (queue === undefined || request === undefined || (queue.steps > 0 && !canOverlap(request))) return undefined
+    queue.waiting.shift()
     this.#waitingCount--
     return request
   }
 
   /** Yields all waiting requests, key by key. */
   *waiting (): Generator<Request> {
-    for (const { waiting } of this.#lines.values()) yield* waiting
+    for (const { waiting } of this.#queues.values()) yield* waiting
   }
 }

@@ -44,7 +44,7 @@ export class HeldRequests {
 
   add (request: Request, now: number): void {
     if (this.#until === Infinity) this.#until = now + firstMsMax
-    this.#requests.push(kept(request))
+    this.#requests.push(copied(request))
   }
 
   /** Stops holding, and returns the held requests for handling. */
@@ -58,9 +58,9 @@ export class HeldRequests {
  * Returns a deep copy of a message, because its bytes are borrowed. This is the only extra copy that a held request
  * costs.
  */
-function kept<Value> (value: Value): Value {
+function copied<Value> (value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return new Uint8Array(value) as Value
-  if (Array.isArray(value)) return value.map(kept) as Value
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, kept(field)])) as Value
+  if (Array.isArray(value)) return value.map(copied) as Value
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, copied(field)])) as Value
 }

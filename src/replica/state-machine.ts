@@ -118,7 +118,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   started (out: Outbox): void {
     this.#out = out
     this.#replica.start(out)
-    if (this.#trimming.hasWork) this.#keepUp(out)
+    if (this.#trimming.hasWork) this.#scheduleMaintenance(out)
   }
 
   decide (entries: readonly Entry[], decided: Decided, out: Outbox): void {
@@ -158,7 +158,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       event = this.#replica.receive(message as ReplicaMessage, out)
       if (event === 'ready') this.#checkApplied()
       // A log that rejects appends checks for free space only during maintenance.
-      if (this.#replica.log.needsMaintenance) this.#keepUp(out)
+      if (this.#replica.log.needsMaintenance) this.#scheduleMaintenance(out)
     }
     this.follow(out, now)
     return event
@@ -178,7 +178,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       this.#mayLead
     ) {
       this.#term = term
-      if (this.#trimming.hasWork) this.#keepUp(out)
+      if (this.#trimming.hasWork) this.#scheduleMaintenance(out)
       this.#options.led(out, now)
     }
   }
@@ -203,7 +203,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   /** Called on a follower, after the batch has been queued in `#entries`. */
   appended (batch: Uint8Array): void {
     this.#trimming.appended(batch.length)
-    this.#keepUp(this.#out)
+    this.#scheduleMaintenance(this.#out)
   }
 
   truncated (end: Offset): void {
@@ -230,7 +230,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     this.#entries.add({ endOffset, entries: () => entries, decided: this.#gatheredFor })
     this.#gathered = []
     this.#gatheredFor = []
-    this.#keepUp(out)
+    this.#scheduleMaintenance(out)
   }
 
   #resign (out: Outbox): void {
@@ -250,7 +250,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     decided(committed, out)
   }
 
-  #keepUp (out: Outbox): void {
+  #scheduleMaintenance (out: Outbox): void {
     if (this.#maintenanceSet) return
     this.#maintenanceSet = true
     out.timer(maintenanceMs, maintenance)
@@ -260,7 +260,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     const { log } = this.#replica
     this.#maintenanceSet = false
     log.maintain(now, out)
-    if (this.#trimming.trim(out, now) || log.needsMaintenance) this.#keepUp(out)
+    if (this.#trimming.trim(out, now) || log.needsMaintenance) this.#scheduleMaintenance(out)
   }
 
   /**

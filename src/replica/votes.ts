@@ -39,7 +39,7 @@ export class Votes implements Actor<VotesMessage> {
   /** The groups of each topic at the last check. */
   #checked = new Map<TopicId, string[]>()
   /** For each group with saves in flight, the newest request and the number of requests. */
-  readonly #open = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()
+  readonly #inFlight = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()
 
   /**
    * @param spendReserve  frees the disk space that is reserved for votes
@@ -99,8 +99,8 @@ export class Votes implements Actor<VotesMessage> {
   }
 
   #began (request: SaveVote): void {
-    const open = this.#open.get(request.group)
-    if (open === undefined) this.#open.set(request.group, { newest: request, count: 1 })
+    const open = this.#inFlight.get(request.group)
+    if (open === undefined) this.#inFlight.set(request.group, { newest: request, count: 1 })
     else {
       open.newest = request
       open.count++
@@ -108,8 +108,8 @@ export class Votes implements Actor<VotesMessage> {
   }
 
   #ended (group: RaftGroupKey): void {
-    const open = this.#open.get(group)!
-    if (--open.count === 0) this.#open.delete(group)
+    const open = this.#inFlight.get(group)!
+    if (--open.count === 0) this.#inFlight.delete(group)
   }
 
   /**
@@ -128,7 +128,7 @@ export class Votes implements Actor<VotesMessage> {
       if (!isDiskFull(error)) throw error
       await this.#spendReserve()
       // Do not retry after a newer request, which may be on disk by now and would be overwritten.
-      if (this.#open.get(group)?.newest !== request) throw error
+      if (this.#inFlight.get(group)?.newest !== request) throw error
       await once()
     }
   }

@@ -319,7 +319,7 @@ export const visibleChanges: Readonly<
     transcript: 'campaign-learner-must-vote'
   },
   'who may not lead says nothing': {
-    changes: change('raft.ts', 'else this.#callOut()', 'else this.#elapsed = 0'),
+    changes: change('raft.ts', 'else this.#pollMembers()', 'else this.#elapsed = 0'),
     transcript: 'sleep-and-wake'
   },
   'a leader that asks for votes is still believed in': {
