@@ -1,4 +1,4 @@
-/** What the broker's parts call each other's actors: names for the supervisor, ids for messages, and the specs that threads make them from. */
+/** The broker's actors: their names for the supervisor, their ids for messages, and the specs they are created from. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { ActorId } from '../base/domain/ids.ts'
@@ -18,7 +18,7 @@ export const jobListenerName = 'job-listener'
 export const threadListenerName = (thread: number): string => `thread-listener/${thread}`
 export const partitionName = (topicId: string, partition: number): string => `partition/${topicId}/${partition}`
 
-/** Ids are given in the order in which broker.ts places these, behind the network actors of the threads. */
+/** Ids follow the order in which broker.ts places the actors. The network actors of the threads come first. */
 export const networkId = (thread: number): ActorId => thread as ActorId
 export const votesId = (threads: number): ActorId => threads as ActorId
 export const controllerId = (threads: number): ActorId => threads + 1 as ActorId
@@ -33,7 +33,9 @@ export type ReactorSpec =
   { readonly type: 'groups' } |
   { readonly type: 'wheel' } |
   { readonly type: 'peers', readonly listen: ListenAt | undefined } |
-  /** `optional`: the broker goes on without it if somebody else has the port. `ofThread`: at the thread's own address. */
+  /**
+   * `optional`: the broker runs without the listener if the port is taken. `ofThread`: the port is the thread's own.
+   */
   {
     readonly type: 'listener'
     readonly clients: 'kafka' | 'jobs'
@@ -55,16 +57,16 @@ export interface ReactorInit {
   readonly logger: LoggerOptions
   readonly poolSize: number
   readonly broker: BrokerIdentity
-  /** Where clients reach each thread, at the host of the broker. Empty: only all of them together. */
+  /** The advertised port of each thread, on the broker's host. Empty if threads have no addresses of their own. */
   readonly threadPorts: readonly number[]
   readonly bootId: string
-  /** Who this broker is in its cluster, and where the others were last known. */
+  /** This broker's identity in its cluster, and the last known addresses of its peers. */
   readonly membership: Membership
   readonly directoryId: string
-  /** Where other brokers reach this one; undefined: it is alone. */
+  /** The address at which other brokers reach this one; undefined for a standalone broker. */
   readonly raftAddress: HostPort | undefined
-  /** Another one for each start. */
+  /** A random number that differs for each start. */
   readonly incarnation: number
-  /** The machine stopped without a sync: what was not synced write by write may be gone. */
+  /** Whether the machine went down without a clean stop, so that writes that were not synced may be lost. */
   readonly amnesia: boolean
 }

@@ -1,4 +1,4 @@
-/** The date of an embedded broker, as its program sees and moves it. */
+/** The wall clock of an embedded broker, which the embedding program can read and advance. */
 import { inspect } from 'node:util'
 import { type Clock, ManualClock, systemClock } from '../base/clock.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -6,22 +6,22 @@ import { ConfigError } from '../base/config/setting.ts'
 import { parseDuration } from '../base/text/units.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 
-/** The last moment that a `Date` can be. */
+/** The latest time that a `Date` can represent. */
 const wallMsMax = 8.64e15
 
 /**
- * All that depends on the date goes by this clock: the retention of messages and of committed offsets, the age of what arrives. What keeps clients
- * and broker in touch (sessions, elections, timeouts, long polls) goes on in real time, whatever the date.
+ * The clock for everything that depends on the date: the retention of messages and committed offsets, and the age of
+ * incoming messages. Sessions, elections, timeouts and long polls always run in real time.
  */
 export interface BrokerClock {
   /** The broker's date in milliseconds since 1970, as `Date.now()` counts. */
   readonly now: number
   /**
-   * Moves the date of a broker with `clock: 'manual'` ahead. Resolves when the broker has done what became due by then.
+   * Advances the date of a broker with `clock: 'manual'`. Resolves when the broker has done the work that became due.
    *
    * @param duration  `'40d'`, `'5s'`, or a number of milliseconds
-   * @throws Error  the clock is not manual, or this is no duration: the date stays as it was
-   * @throws Error  the broker is still at it after a minute: the date is the new one
+   * @throws Error  if the clock is not manual or the duration is invalid; the date is unchanged
+   * @throws Error  if the broker has not finished after a minute; the date has advanced
    *
    * @example
    * await broker.clock.advance('8d') // messages of the first day are gone
@@ -45,7 +45,7 @@ export function openClock (option: unknown, { dataDir }: BrokerConfig): Clock {
   return new ManualClock()
 }
 
-/** @param runtime  what runs on this thread; undefined: the broker has threads of its own */
+/** @param runtime  the runtime on this thread, or undefined if the broker has its own threads */
 export function brokerClock (clock: Clock, runtime: LocalRuntime | undefined): BrokerClock {
   return {
     get now () {

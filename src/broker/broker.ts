@@ -1,9 +1,9 @@
 /**
- * A whole broker: starts the threads, places the actors that are there once, and stops everything in order.
+ * A whole broker: starts the threads, places the permanent actors, and shuts everything down in order.
  *
  * ```
- *  data folder locked -> port reserved --+-> votes -> controller, groups -> partitions (placed by the controller) -> listeners
- *  threads spawned -> modules loaded ----+
+ *  folder locked -> port reserved -----+-> votes -> controller, groups -> partitions (by the controller) -> listeners
+ *  threads spawned -> modules loaded --+
  * ```
  */
 import { availableParallelism, hostname } from 'node:os'
@@ -51,29 +51,34 @@ import { Supervisor } from '../runtime/supervisor.ts'
 import { jobsPortTaken, startFields } from './log-lines/start.ts'
 
 /**
- * A thread whose heap grows beyond this is ended and replaced, before the machine runs out of memory. Nearly all that a thread
- * allocates is garbage within milliseconds, so its nursery need not grow to the 48 MiB that V8 would let it have.
+ * A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. Nearly all
+ * allocations are garbage within milliseconds, so the young generation need not grow to V8's default of 48 MiB.
  */
 const resourceLimits = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 12 }
 
-/** What a program can follow while a broker runs, starts or stops. */
+/** Callbacks and controls for a program that runs a broker. */
 export interface BrokerHooks {
-  /** A thread hangs and cannot even be ended: only the end of the process helps, which is for the program around the broker to decide. */
+  /**
+   * Called when a thread hangs and cannot be terminated. Only ending the process helps, which the embedding program
+   * must decide.
+   */
   readonly onStuck?: () => void
   /** Called while the broker stops, each time it makes progress: a timeout for the stop can start again. */
   readonly onStopProgress?: () => void
   /** Called when the data folder was removed. Without this hook the broker closes. */
   readonly onFolderLost?: () => void
-  /** Called with each log line about what a start waits for. */
+  /** Called with the text of each log line that says what the start is waiting for. */
   readonly onStartNews?: (text: string) => void
-  /** Nobody chose the port of the job queue: if it is taken, the broker goes on without it. */
+  /**
+   * Whether the broker runs without the job queue's port if that is taken. Set it if the user did not choose the port.
+   */
   readonly mayMissJobs?: boolean
-  /** Ends a start that waits for the other brokers of its cluster. */
+  /** Aborts a start that waits for the other brokers of its cluster. */
   readonly signal?: AbortSignal
 }
 
 const portMax = 65_535
-/** Frames of brokers that look for their cluster. */
+/** The memory for assembling frames while the broker looks for its cluster. */
 const callBytesMax = 1024 * 1024
 const edge: ReactorSpec = { type: 'network' }
 
@@ -81,18 +86,20 @@ const edge: ReactorSpec = { type: 'network' }
 export interface Broker {
   readonly host: string
   readonly port: number
-  /** `host:port`, as clients take it. */
+  /** `host:port`, the bootstrap address for clients. */
   readonly address: string
-  /** Where clients of beanstalkd are served; 0: nowhere. */
+  /** The port for beanstalkd clients, or 0 if there is none. */
   readonly jobsPort: number
-  /** Where clients reach its threads one by one, with `threadAddresses`; empty without. */
+  /** The port of each thread if `threadAddresses` is set; otherwise empty. */
   readonly threadPorts: readonly number[]
   readonly clusterId: string
-  /** How many threads it uses. */
+  /** The number of threads that the broker uses. */
   readonly threads: number
-  /** Its date, which tests can move. */
+  /** The broker's wall clock, which tests can advance. */
   readonly clock: BrokerClock
-  /** Stops the broker: it answers what is in flight, syncs, writes checkpoints, and frees the folder and the port. */
+  /**
+   * Stops the broker: completes the requests in flight, syncs, writes checkpoints, and frees the folder and the port.
+   */
   close(): Promise<void>
   /** {@link close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>
@@ -102,7 +109,7 @@ export interface Broker {
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
   const { port: portOption, clock: clockOption, ...settings } = options
   const config = brokerConfig({
-    // A broker in memory serves a test or another program, whose output it must not fill.
+    // An in-memory broker runs inside a test or another program, and must not clutter its output.
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
     ...settings,
@@ -131,7 +138,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   }
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
-  // Seconds may pass between the choice of a free port and the threads' listening on it.
+  // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new DisposableStack()
   const place = findPlace(config, {
     threads,
@@ -212,11 +219,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return running
   } catch (error) {
     stopped.abort(error)
-    // Elsewhere the caller tells it, on the same terminal.
+    // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
     if (loggerOptions(config).file !== undefined) {
       log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
     }
-    // Not a clean stop: whatever the last run left stays as it was found.
+    // This is not a clean stop, so the folder keeps the state that the last run left.
     await place.then(async ({ directory }) => await directory?.close(false), () => {})
     await log.close()
     throw error
@@ -235,18 +242,18 @@ function withListener (logger: Logger, onInfo: ((text: string) => void) | undefi
   return Object.create(logger, { info: { value: info } }) as Logger
 }
 
-/** What a broker has for itself: on its machine, and in its cluster. */
+/** The broker's folder, its ports and its membership in the cluster. */
 interface Place {
   readonly directory: DataDirectory | undefined
   readonly port: number
-  /** Of single threads, by index; empty: clients reach them together only. */
+  /** The port of each thread; empty if threads have no addresses of their own. */
   readonly threadPorts: readonly number[]
-  /** 0: the job queue has none. */
+  /** 0 if the job queue has no port. */
   readonly jobsPort: number
   readonly membership: Membership
 }
 
-/** Locks the folder, makes sure of the port, then finds the cluster. Threads that have been spawned load their modules meanwhile. */
+/** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
 async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPorts, logger, signal, onProgress }: {
   threads: number
   mayMissJobs: boolean
@@ -263,7 +270,7 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
       for (const one of [port, ...threadPorts]) heldPorts.use(holdPort(config.bindAddr, one))
     }
     const jobsPort = await reserveJobsPort(config, port, mayMissJobs, logger)
-    // Not before: a start that fails here is one line of the command.
+    // This is logged only now, so that a failure of the steps above prints a single error line.
     logger.info(startFields(version, config, port), 'RingMQ starts')
     const membership = await findMembership({
       config,
@@ -312,13 +319,13 @@ async function reserveThreadPorts (
   const ports: number[] = []
   while (ports.length < threads) {
     const reserved = await reservePort(bindAddr, wanted[ports.length] ?? 0)
-    // The system may choose one again, as nobody listens there yet.
+    // The system may choose the same port twice, because nothing listens on it yet.
     if (!ports.includes(reserved)) ports.push(reserved)
   }
   return ports
 }
 
-/** @returns 0 if the job queue is not to be served, or cannot be and nobody asked for it */
+/** @returns 0 if the port is disabled, or if it is taken and `mayMissJobs` is set */
 async function reserveJobsPort (
   { bindAddr, jobsPort }: BrokerConfig,
   kafkaPort: number,
@@ -361,7 +368,8 @@ function reactorInit (
     logger: loggerOptions(config),
     poolSize: poolSize(),
     broker: identity,
-    // Whoever maps the broker's port elsewhere maps those behind it in the same way. Ports that the system has chosen do not follow each other.
+    // If the broker's port is mapped to another advertised port, the thread ports that follow it are assumed to be
+    // mapped by the same offset. That does not apply to ports that the system chose, which are not consecutive.
     threadPorts: config.threadPort === 0 && config.bindPort !== 0
       ? threadPorts.map(own => own + identity.port - port)
       : threadPorts,
@@ -371,12 +379,12 @@ function reactorInit (
     directoryId: directory?.identity.directoryId ?? membership.metadataInitialVoters[0]!.directoryId,
     raftAddress: raftAddresses(config)?.address,
     incarnation: cryptoRandom.uint32(),
-    // Of a machine that went down in the middle of a run; what was synced write by write is there all the same.
+    // The machine went down during the last run. Logs that sync every write have still lost nothing.
     amnesia: directory !== undefined && !directory.cleanStop && !directory.sameBoot
   }
 }
 
-/** Runs everything on this thread. Only then does it load what reactors run. */
+/** Runs the whole broker on this thread. The reactor's modules are loaded here only in this case. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
   const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
     import('../runtime/local-runtime.ts'),
@@ -399,12 +407,12 @@ function threadsOf ({ threads }: BrokerConfig): number {
   return threads > 0 ? threads : availableParallelism()
 }
 
-/** What libuv was told when the process began; embedded in another program it may be the default. */
+/** Returns the size of libuv's thread pool, which is fixed at process start. An embedded broker may get the default. */
 function poolSize (): number {
   return Number(process.env.UV_THREADPOOL_SIZE ?? 4)
 }
 
-/** The order of the calls gives the actors the ids that the reactors know: behind those of the network actors. */
+/** Places the permanent actors. The order of the calls must give them the ids that actor-specs.ts computes. */
 async function placeActors (
   placer: Placer,
   config: BrokerConfig,
@@ -418,7 +426,8 @@ async function placeActors (
   const place = async (name: string, spec: ReactorSpec, thread = 0): Promise<void> => {
     await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
   }
-  // The controller asks for its vote as soon as it runs. Listeners wait for the controller by themselves.
+  // The controller reads its vote as soon as it runs, so `votes` goes first. Listeners wait for the metadata
+  // themselves.
   await place(votesName, { type: 'votes' })
   await Promise.all([
     place(controllerName, { type: 'controller' }),
@@ -455,7 +464,7 @@ async function placeActors (
         ofThread: true
       }, thread)
     ),
-    // On one thread: a port that several may share can be shared by two brokers, too.
+    // Only one thread listens for job clients, because a shared port could also be shared with another broker.
     ...jobsPort === 0
       ? []
       : [
@@ -471,7 +480,7 @@ async function placeActors (
   ])
 }
 
-/** Where clients are told to connect. */
+/** Returns the address to which clients are told to connect. */
 function advertised ({ advertisedAddr, advertisedPort, bindAddr }: BrokerConfig, port: number): HostPort {
   const here = bindAddr === '0.0.0.0' || bindAddr === '::' ? hostname() : bindAddr
   return { host: advertisedAddr !== '' ? advertisedAddr : here, port: advertisedPort !== 0 ? advertisedPort : port }
@@ -484,7 +493,7 @@ function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
   }
 }
 
-/** The module that threads run, with this file's own ending: `.ts` from a checkout, `.js` when built. */
+/** Returns the module that threads run, with this file's own extension: `.ts` from a checkout, `.js` when built. */
 function reactorUrl (): string {
   return new URL(`./reactor${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url).href
 }

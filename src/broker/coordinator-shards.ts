@@ -1,4 +1,4 @@
-/** What runs as the partitions of internal topics whose leaders coordinate something, in place of ordinary partitions. */
+/** Creates the coordinator shards, which run in place of ordinary partitions in the group and transaction topics. */
 import { partitionBytesMax } from '../actors/groups/group-config.ts'
 import { GroupCoordinator } from '../actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../actors/groups/group-entry.ts'
@@ -15,13 +15,16 @@ import { groupsTopic, transactionsTopic } from '../base/domain/internal-topics.t
 import type { RandomSource } from '../base/prng.ts'
 import { LogEntries } from '../replica/log-entries.ts'
 
-/** What the log of such a partition comes to. */
+/** The state that is derived from the log of a coordinator's partition. */
 export type CoordinatedEntries = LogEntries<GroupEntry, GroupTable> | LogEntries<TransactionEntry, TransactionTable>
 export type Shard =
   CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> |
   CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
 
-/** @param holds  see `heldBy`. @returns undefined: it is an ordinary partition */
+/**
+ * @param holds  see `heldBy`
+ * @returns undefined for an ordinary partition
+ */
 export function coordinatedEntries (holds: string | undefined): CoordinatedEntries | undefined {
   switch (holds) {
     case groupsTopic.holds:
@@ -62,7 +65,7 @@ export function openShard (
         decisions: host
       }),
       takes: isGroupMessage,
-      // A heartbeat keeps its member, and decides nothing.
+      // A heartbeat only keeps its member alive and writes nothing to the log.
       needsNoLog: ({ kind }) => kind === 'heartbeat'
     })
   }
@@ -89,12 +92,12 @@ function isOfGroups (entries: CoordinatedEntries): entries is LogEntries<GroupEn
 
 const noTransactions: TransactionCounts = { open: 0, oldestAt: Infinity, committed: 0, aborted: 0 }
 
-/** @returns the transactions that it coordinates; those that have ended are counted once */
+/** Returns the counts of the shard's transactions. Each ended transaction is reported by only one call. */
 export function takeTransactionCounts ({ coordinator }: Shard): TransactionCounts {
   return coordinator instanceof TransactionCoordinator ? coordinator.takeCounts() : noTransactions
 }
 
-/** @returns how many members the groups have that it coordinates */
+/** Returns the number of members in the groups that the shard coordinates. */
 export function membersOf ({ coordinator }: Shard): number {
   return coordinator instanceof GroupCoordinator ? coordinator.memberCount : 0
 }

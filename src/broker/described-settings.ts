@@ -1,4 +1,7 @@
-/** Translates the broker's configuration into Kafka's settings, for DescribeConfigs of brokers and for the defaults of topics. */
+/**
+ * Translates the broker's configuration into Kafka's settings, for DescribeConfigs of brokers and for the defaults of
+ * topics.
+ */
 import { formatAddress } from '../base/address.ts'
 import { type BrokerConfig, brokerConfig } from '../base/config/config.ts'
 import type { DescribedSetting, ValueType } from '../base/config/setting-value.ts'
@@ -41,7 +44,10 @@ const others: ReadonlyArray<[name: string, type: ValueType, setting: keyof Broke
   ['log.dirs', 'list', 'dataDir', 'The folder of all data.']
 ]
 
-/** Settings with the same value on every broker. Tools read them to find out what a cluster can do: kafka-ui the version and whether topics can be deleted. */
+/**
+ * Settings with the same value on every broker. Tools read them to find out what a cluster supports; kafka-ui, for
+ * example, reads the version and whether topics can be deleted.
+ */
 const constants: ReadonlyArray<[name: string, type: ValueType, value: string, doc: string]> = [
   ['process.roles', 'list', 'broker,controller', 'Every broker can be the controller.'],
   ['delete.topic.enable', 'boolean', 'true', 'Topics can be deleted.'],

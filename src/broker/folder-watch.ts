@@ -1,4 +1,4 @@
-/** Watches the data folder of a broker that runs. */
+/** Watches the data folder of a running broker. */
 import type { Logger } from '../base/logging/logger.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 
@@ -6,7 +6,7 @@ import type { DataDirectory } from '../disk/data-directory.ts'
 const checkMs = 30_000
 
 /**
- * Checks regularly that the data folder still exists, and refills the reserve of disk space when there is room.
+ * Checks regularly that the data folder still exists, and refills the disk space reserve when there is free space.
  *
  * @param directory  undefined for a broker in memory
  * @param onLost     called once, when the folder is gone; the checks end then

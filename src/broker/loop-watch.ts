@@ -1,4 +1,4 @@
-/** Measures a reactor thread once a second: how busy its loop is, how late its timers are, what its actor system did. */
+/** Measures a reactor thread once a second: event loop utilization, timer lag and the actor system's counters. */
 import type { Clock } from '../base/clock.ts'
 import { type Metric, type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
@@ -13,8 +13,8 @@ export interface LoopWatchPorts {
 }
 
 /**
- * @param also  sets further metrics, each time
- * @returns how to end it
+ * @param also  called at each measurement, to set further metrics
+ * @returns a function that ends the measurements
  */
 export function watchLoop (ports: LoopWatchPorts, system: ActorSystem, row: MetricRow, also: () => void): () => void {
   let due = ports.clock.monotonicMs() + observeMs
@@ -29,7 +29,7 @@ export function watchLoop (ports: LoopWatchPorts, system: ActorSystem, row: Metr
   })
 }
 
-/** The runtime counts from its own start, and its links anew when a thread is replaced: what was counted since is added. */
+/** Adds the growth of the runtime's counters to the metrics. Link counters restart when a thread is replaced. */
 function countRuntime (system: ActorSystem, row: MetricRow, before: SystemStats): SystemStats {
   const now = system.stats()
   const add = (metric: Metric, name: 'framesSent' | 'framesWaited' | 'doorbellRings' | 'rejected'): void => {

@@ -1,4 +1,4 @@
-/** Opens the metadata log of this broker, and reads from it what it knows. */
+/** Opens this broker's metadata log and replays it. */
 import { Metadata } from '../actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../actors/controller/metadata/record.ts'
 import { metadataTopicId } from '../actors/controller/options.ts'
@@ -17,7 +17,7 @@ import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
 import { Unstartable } from '../runtime/cell.ts'
 
-/** What is below the snapshots goes by whole segments. */
+/** Segments are kept small, because the entries below the snapshots are removed only in whole segments. */
 const segmentBytesMax = 16 * 1024 * 1024
 
 export interface OpenedMetadata {
@@ -35,7 +35,10 @@ export interface MetadataOpening {
   readonly logger: Logger
 }
 
-/** @throws Unstartable  it is damaged, and nobody else has it; TooOld  it says that this program must not start */
+/**
+ * @throws Unstartable  if the log is damaged and no other broker has a copy
+ * @throws TooOld  if the log shows that this version of the broker must not start
+ */
 export async function openMetadata (opening: MetadataOpening): Promise<OpenedMetadata> {
   const { membership, registration, logs, logger } = opening
   const hasOthers = membership.peers.length > 0
@@ -56,7 +59,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
     opened = await open(opening)
   }
   if (isNew) {
-    // What is here of partitions that are others' by now, nobody else could tell.
+    // With the log lost, only the folder listing shows which local partitions may now belong to other brokers.
     const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) =>
       topicId !== metadataTopicId
     ).toArray()

@@ -1,4 +1,4 @@
-/** Makes what serves clients of the job queue, on the thread that listens for them. */
+/** Creates the beanstalkd server, on the thread that listens for its clients. */
 import { hostname, machine, version as osVersion } from 'node:os'
 import type { Logger } from '../base/logging/logger.ts'
 import type { Metric, MetricRow } from '../base/metrics/metrics.ts'
@@ -8,7 +8,7 @@ import type { ReactorInit } from './actor-specs.ts'
 import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
-/** For bodies that come or are on their way. */
+/** The memory for job bodies that are being received or are in flight to the leader. */
 const memoryBytes = 64 << 20
 
 export interface OpenJobsOptions {

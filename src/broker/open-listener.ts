@@ -1,4 +1,4 @@
-/** Opens the port of a listener, or says what to do if another program has it by now: it was free when this broker looked. */
+/** Opens a listener's port, and handles the case that another program took the port after the broker reserved it. */
 import type { Logger } from '../base/logging/logger.ts'
 import { formatAddress } from '../base/address.ts'
 import { Unstartable } from '../runtime/cell.ts'
@@ -10,11 +10,14 @@ export interface ListenerParts {
   readonly ports: Pick<ReactorPorts, 'listen'>
   readonly logger: Logger
   readonly accept: (handle: unknown, remote: string) => void
-  /** The broker starts: before, nobody has relied on the port. */
+  /** Whether the broker is starting, so that no client relies on the port yet. */
   readonly isStart: boolean
 }
 
-/** @returns undefined: the broker goes on without it. @throws Unstartable  it does not */
+/**
+ * @returns undefined if the port is taken and the listener is optional
+ * @throws Unstartable  if a thread's own port is taken at the start
+ */
 export async function openListener (
   { host, port, reusePort, optional, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
   { ports, logger, accept, isStart }: ListenerParts

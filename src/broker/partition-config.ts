@@ -9,12 +9,15 @@ type TopicConfig = Readonly<Record<string, string>>
 
 /** The same minimum as for `log.index_interval_bytes`. */
 const indexIntervalBytesMin = 64
-/** Only closed segments are removed, and the free space that jobs need is twice a segment. */
+/**
+ * The segments of the job queue are small: only closed segments are removed, and jobs need two segments of free space.
+ */
 const jobsSegmentBytesMax = 32 << 20
 
 /**
- * Returns the topic's number, or else the broker's. Values above 2^53, which Kafka uses for "never", become the largest safe integer.
- * Earlier versions stored spellings such as `0x10`; `Number` reads them as those versions did.
+ * Returns the topic's value of a numeric setting, or else the broker's. Values above 2^53, which Kafka uses for
+ * "never", become the largest safe integer. Earlier versions stored spellings such as `0x10`; `Number` reads them as
+ * those versions did.
  */
 function number (config: BrokerConfig, topic: TopicConfig, name: string): number {
   const { fallback } = topicSetting(name)!
@@ -22,7 +25,7 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
   return Math.min(value, Number.MAX_SAFE_INTEGER)
 }
 
-/** @param topic  the topic's own settings, which go before the broker's */
+/** @param topic  the topic's own settings, which override the broker's */
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
   const keepsAll = topic['cleanup.policy'] === ''
   const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
@@ -36,7 +39,10 @@ export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig 
   }
 }
 
-/** Internal topics have a setting of their own. For others `ringmq.flush` decides alone. Without it, Kafka's settings can only make a topic sync more often than the broker's configuration says. */
+/**
+ * Returns the flush mode. Internal topics have their own broker setting. For other topics, `ringmq.flush` overrides
+ * everything else. Without it, Kafka's flush settings can only make a topic sync more often than the broker's default.
+ */
 function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'flush' | 'flushIntervalMs'> {
   const { logFlush, logFlushIntervalMs } = config
   if (isInternal({ config: topic })) return { flush: config.logInternalFlush, flushIntervalMs: logFlushIntervalMs }

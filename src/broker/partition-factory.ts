@@ -1,4 +1,4 @@
-/** Makes the partitions of a reactor thread from their specs: opens the log, replays it, and joins both to what the thread has. */
+/** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
@@ -43,11 +43,13 @@ import type { ThreadContext } from '../runtime/program.ts'
 import type { Scans } from './scans.ts'
 import { type Service, StallWatch } from './stall-watch.ts'
 
-/** What a partition refuses above, whoever sends: several threads' credit together. */
+/**
+ * A partition rejects appends above this many unflushed bytes, from any sender. It is the credit of several threads.
+ */
 const pendingBytesMax = 64 * 1024 * 1024
-/** Of batches that wait for the coordinators of their transactions, on this thread. */
+/** The limit for this thread's batches that wait for their transaction coordinators. */
 const joinBytesMax = 4 * 1024 * 1024
-/** A thread this busy gets no further partitions, however close their clients are. */
+/** No partition moves to a thread that is busier than this, even if the partition's clients are on that thread. */
 const utilizationMax = 0.8
 const jobLimits = jobLimitsOf(heapBytesMax())
 
@@ -74,12 +76,12 @@ export class PartitionFactory {
   readonly #retention: RetentionReport
   readonly #shards = new Set<Shard>()
   readonly #stalls: StallWatch
-  /** Of deliveries. */
+  /** Limits the share of each turn that deliveries of pending messages take. */
   readonly #share: TurnShare
   readonly #joinCapacity: JoinCapacity
-  /** That run now. */
+  /** The number of running partitions. */
   #count = 0
-  /** Partitions that are being opened. */
+  /** The number of partitions that are being opened. */
   #begun = 0
 
   constructor (options: PartitionFactoryOptions) {
@@ -91,7 +93,7 @@ export class PartitionFactory {
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
   }
 
-  /** Updates the metrics that are measured and not counted. */
+  /** Updates the gauges of the partitions. */
   measure (): void {
     const { metrics: row } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
@@ -148,16 +150,17 @@ export class PartitionFactory {
     return this.#count
   }
 
-  /** Of the groups that are coordinated here. */
+  /** The number of members in the groups that this thread's shards coordinate. */
   get groupMembers (): number {
     return this.#shards.values().reduce((count, shard) => count + membersOf(shard), 0)
   }
 
   /**
-   * @param fresh  it has not run before in this process
-   * @param config  the topic's settings as this thread knows them. After a move or a restart those of the spec may be
-   *                outdated, and the state is rebuilt by them: without `ringmq.dedup`, known messages would be dropped
-   * @throws Error  too few file descriptors are free
+   * @param fresh   whether the partition has not run before in this process
+   * @param config  the topic's settings as this thread knows them. The state is rebuilt with these, because the spec's
+   *   settings may be outdated after a move or a restart. Without `ringmq.dedup`, for example, the partition would
+   *   forget the messages that it has seen.
+   * @throws Error  if too few file descriptors are free
    */
   async make (spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
     const { descriptors } = this.#options
@@ -176,11 +179,11 @@ export class PartitionFactory {
     const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
       partitionConfig(context.init.config, settings)
     const config = configOf(spec.config)
-    // Who comes later learns the group's history from its beginning. On the way it passes configurations that are long over, perhaps with
-    // itself in them, from before it left: by these it must neither vote nor lead.
+    // A replica added later replays the group's history from the start. It passes obsolete configurations, which may
+    // include it from an earlier membership. The amnesia note keeps it from voting or leading under those.
     const notes = logs.notes(topicId, partition)
     if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
-    // Nobody else has the records of a partition with one replica: it begins anew, empty.
+    // If the log of a partition with one replica is lost, there is no other copy, so the partition restarts empty.
     const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
     if (hasOthers && await notes.read() !== 'surely' && await logs.isLost(topicId, partition, fresh)) {
       logger.error(
@@ -218,7 +221,8 @@ export class PartitionFactory {
         'truncated the log after its last complete batch (preallocated space or an unacknowledged write)'
       )
     }
-    // After a loss of power what was promised then counts, not what `flush` says now; and the next checkpoint says no more that it was less.
+    // After a power loss, the flush mode at the time of the writes counts, not the current one. The note is written
+    // now, because the next checkpoint no longer records the weaker mode.
     if (context.init.amnesia && opened.relaxed && config.flush === 'always') await notes.write('maybe')
     this.#add(1)
     const replica = replicas.make(`${topicId}-${partition}` as RaftGroupKey, opened.log, state, {
@@ -273,11 +277,11 @@ export class PartitionFactory {
       scans.remove(opened.log)
       this.#open.delete(replica)
       if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
-      // The next measurement counts the remaining ones.
+      // The next measurement restores the totals of the topic's remaining partitions.
       counts.set(topicMetrics.logBytes, 0)
       counts.set(topicMetrics.pendingMessages, 0)
       await close()
-      // After a clean stop the broker no longer suspects lost writes.
+      // After a clean stop the broker no longer suspects lost writes, so this replica's amnesia needs its own note.
       if (replica.amnesia) await notes.write('maybe')
       await notes.settled()
     }
@@ -285,17 +289,18 @@ export class PartitionFactory {
   }
 
   /**
-   * Whether others vote in the group of a damaged log: as the log knew it last, and not as the controller means it to be, which may be
-   * long before that has come about. Or nobody counts on this replica yet.
+   * Whether a damaged log can be discarded, because its group has other voters or does not rely on this replica yet.
+   * The voters come from the log's last snapshot, not from the controller's target, which may be far ahead of the
+   * group.
    *
-   * @param hasOthers  as the controller means it
+   * @param hasOthers  whether the controller's target has other voters
    */
   async #isHeldByOthers (spec: PartitionSpec, notes: AmnesiaNotes, hasOthers: boolean): Promise<boolean> {
     const { topicId, partition } = spec
     const { context, logs, replicas } = this.#options
     if (await notes.read() === 'surely') return true
     const snapshot = await logs.newestSnapshot(topicId, partition)
-    // Without one an internal topic has nothing left here that could be saved.
+    // Without a snapshot, an internal topic's damaged log has nothing left that could be recovered.
     if (snapshot === undefined) return hasOthers && isInternal(spec)
     const state = replicas.state([], derivedOf(spec))
     state.restore(snapshot)
@@ -303,7 +308,7 @@ export class PartitionFactory {
     return [...voters, ...outgoing].some(voter => voter !== context.init.membership.member)
   }
 
-  /** @param closes  returns whether the partition closes, which is no loss of its leader */
+  /** @param closes  returns whether the partition is closing, which is not logged as a loss of leadership */
   #metricsOf ({ topic, topicId, partition }: PartitionSpec, closes: () => boolean): PartitionMetrics {
     const { leaders, logger, metrics: row, topics } = this.#options
     const counts = topics.of(topicId)
@@ -379,7 +384,7 @@ function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shar
     : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
 }
 
-/** What the log of a partition comes to: its producers, or what its coordinator keeps. */
+/** Returns the empty state that a partition's log is replayed into: a partition's state, or a coordinator's table. */
 function derivedOf (spec: PartitionSpec, config?: PartitionConfig): PartitionState | CoordinatedEntries {
   return coordinatedEntries(heldBy(spec)) ?? new PartitionState(config?.dedup)
 }

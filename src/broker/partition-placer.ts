@@ -1,4 +1,4 @@
-/** How the controller has partitions placed and removed: through the supervisor, as effects that post what came of it. */
+/** The effects with which the controller places, stops and removes partitions through the supervisor. */
 import type {
   PartitionsPlaced,
   PartitionsRemoved,
@@ -13,12 +13,16 @@ import type { Logger } from '../base/logging/logger.ts'
 import { partitionName, type ReactorSpec } from './actor-specs.ts'
 import type { Placer } from '../runtime/program.ts'
 
-/** By topic and preferred leader: a broker leads every third partition of three brokers, and with the topic alone these could all get one of three threads. */
+/**
+ * Returns the family of partitions that are spread over the threads together: same topic and same preferred leader.
+ * With three brokers, each leads every third partition, and by topic alone these could all land on one of three
+ * threads.
+ */
 function familyOf ({ topicId, voters }: PartitionSpec): string {
   return `${topicId}/${voters[0]}`
 }
 
-/** @param files  of a topic's partitions: whether there are any; and to remove those of partitions that run no more */
+/** @param files  checks whether a partition has files, and removes the files of stopped partitions */
 export function partitionPlacer (placer: Placer, logger: Logger, files: {
   exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
   remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>

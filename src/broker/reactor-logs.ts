@@ -1,4 +1,6 @@
-/** The logs of a reactor thread: where they are, what they share (disk, append memory, scans, boot id), and how one is opened. */
+/**
+ * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans and boot id.
+ */
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -21,9 +23,9 @@ export interface ReactorLogsOptions {
   readonly disk: Disk
   readonly clock: Clock
   readonly bootId: string
-  /** Of this thread, see {@link BlockPool}. */
+  /** Returns this thread's turn counter; see {@link BlockPool}. */
   readonly turn: () => number
-  /** Memory for the newest bytes of all of them. */
+  /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
   readonly scans: Scans
   readonly metrics: MetricRow
@@ -34,7 +36,7 @@ export class ReactorLogs {
   readonly topicsDirectory: string
   readonly #options: ReactorLogsOptions
   readonly #pool: BlockPool
-  /** As of the first time that this process looked. */
+  /** The groups that have a stored vote, cached from the first read. */
   #voted: Promise<ReadonlySet<string>> | undefined
 
   constructor (options: ReactorLogsOptions) {
@@ -43,7 +45,7 @@ export class ReactorLogs {
     this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn)
   }
 
-  /** @param state  new, and thrown away if the log is damaged: it is made from what is read here */
+  /** @param state  an empty state that the log is replayed into; it must be discarded if the log is damaged */
   async open (
     topicId: string,
     partition: number,
@@ -71,7 +73,7 @@ export class ReactorLogs {
     const { log } = opened
     const { firstOffset } = log
     if ((state.appliedEnd ?? firstOffset) >= firstOffset) return opened
-    // The owner's state is all that the log is for, and begins in a snapshot.
+    // The log exists only to rebuild the owner's state, and the snapshot that the replay must start from is missing.
     await log.close()
     return {
       state: 'damaged',
@@ -84,27 +86,27 @@ export class ReactorLogs {
     }
   }
 
-  /** A plain string: fetches of cold bytes ask for it, and `join` costs more than the rest of such a request. */
+  /** Concatenates instead of using `join`, which would cost more than the rest of a fetch of cold bytes. */
   directory (topicId: string, partition: number): string {
     return `${this.topicsDirectory}/${topicId}-${partition}`
   }
 
   async exists (topicId: string, partition: number): Promise<boolean> {
-    // One that is just to begin anew has no segment for a moment, and is there all the same.
+    // A log that is being reset has no segment for a moment, but its restart file shows that it exists.
     return (await this.#options.disk.list(this.directory(topicId, partition))).some(name =>
       name.endsWith('.log') || name === restartName
     )
   }
 
   /**
-   * Returns whether the partition's log was here and is gone: its group has voted on this broker, which takes a log. Without its records
-   * it must not vote again.
+   * Returns whether the partition's log existed here and is gone. A stored vote for its group proves that there was a
+   * log. Without its records, the replica must not vote again.
    *
-   * @param fresh  the partition has not run before in this process
+   * @param fresh  whether the partition has not run before in this process
    */
   async isLost (topicId: string, partition: number, fresh: boolean): Promise<boolean> {
     if (await this.exists(topicId, partition)) return false
-    // A new topic may bring thousands of partitions: for them the file is read once.
+    // A new topic may bring thousands of fresh partitions, so they share one read of the file.
     if (!fresh) this.#voted = undefined
     this.#voted ??= readVotedGroups(this.#options.disk, join(this.#options.dataDir, 'meta'))
     const voted = this.#voted
@@ -116,7 +118,7 @@ export class ReactorLogs {
     }
   }
 
-  /** Partitions that have files here, by topic. */
+  /** Returns the partitions that have files on this broker, by topic id. */
   async held (): Promise<Map<string, number[]>> {
     const held = new Map<string, number[]>()
     for (const name of await this.#options.disk.list(this.topicsDirectory)) {
@@ -136,7 +138,7 @@ export class ReactorLogs {
     )
   }
 
-  /** What the owner of a log, which must not be open, noted of its state last; undefined: nothing that is sound. */
+  /** Returns the newest valid state snapshot of a log, or undefined if there is none. The log must not be open. */
   async newestSnapshot (topicId: string, partition: number): Promise<Uint8Array | undefined> {
     const snapshots = await StateSnapshots.open(
       this.#options.disk,
@@ -146,12 +148,16 @@ export class ReactorLogs {
     return (await snapshots.newest())?.bytes
   }
 
-  /** Gives a damaged log up: the next opening finds a new one. That it was lost is noted first, and durably; the old one is kept until the new one is whole. */
+  /**
+   * Discards a damaged log, so that the next open finds an empty one. The loss is first noted durably. The damaged
+   * files are kept until the new log has caught up.
+   */
   async giveUp (topicId: string, partition: number): Promise<void> {
     const { disk } = this.#options
     const notes = this.notes(topicId, partition)
     await notes.write('surely')
-    // One from before that was not made whole since is kept: what is damaged now came from others, who still have it.
+    // An earlier damaged log that is still there is kept. The current log came from other replicas, which still have
+    // it.
     if ((await disk.list(notes.damagedDirectory)).length > 0) {
       return await removeLogFolder(disk, this.directory(topicId, partition))
     }

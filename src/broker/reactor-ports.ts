@@ -1,6 +1,6 @@
 /**
- * Everything outside of a reactor thread that its parts reach: time, chance, files, sockets, other threads, the log. The
- * daemon's are made here; a simulator passes its own and runs the very same parts.
+ * The interface from a reactor thread to the outside world: time, randomness, files, sockets, other threads and
+ * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
@@ -20,7 +20,7 @@ import type { ReactorInit } from './actor-specs.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 
-/** Memory for frames from other brokers that do not end within a read, all threads together. */
+/** The memory for frames from other brokers that span several reads, for all threads together. */
 const peerAssemblyBytes = 256 * 1024 * 1024
 
 /** As `decompress` of record/compression. */
@@ -30,23 +30,23 @@ export interface ReactorPorts {
   readonly clock: Clock
   readonly random: RandomSource
   readonly disk: Disk
-  /** Whether other threads see the same disk: they can then make the large scans. */
+  /** Whether other threads see the same disk, so that large scans can be offloaded to them. */
   readonly diskIsShared: boolean
-  /** Undefined: there is no end of them. */
+  /** Undefined if file descriptors are unlimited. */
   readonly descriptors?: Descriptors
   readonly log: LogOutput
   readonly sockets: ClientSockets
-  /** To and from other brokers. */
+  /** Carries frames to and from other brokers. */
   readonly transport: Transport
-  /** To brokers that may not know this one. */
+  /** Makes discover and join calls to brokers that may not know this one. */
   readonly calls: PeerCallsPort
   listen(options: ListenOptions): Promise<{ close(): void }>
   http(pages: HttpPages): HttpPort
   decompress(): Promise<Decompress>
-  /** Calls back again and again, until the returned function is called; the process does not stay for it. */
+  /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
-  /** Share of the time since the last call in which this thread had something to do. */
+  /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number
 }
 
@@ -76,7 +76,7 @@ export function nodePorts (
     calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
     listen: async options => await Listener.listen(options),
     http: pages => new HttpServer(pages),
-    // The codecs are loaded by the first search in a batch: a broker that never opens one does not pay for them.
+    // The codecs are loaded by the first search in a batch, so a broker that never opens one does not pay for them.
     decompress: async () => (await import('../record/compression.ts')).decompress,
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()

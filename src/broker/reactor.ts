@@ -1,6 +1,6 @@
 /**
- * What one reactor thread runs: the parts that all its actors share (disk, append memory, readers, logger), and how each
- * kind of actor is made from its spec. With broker.ts the only file that sees everything.
+ * The program of one reactor thread: the services that its actors share (disk, append memory, readers, logger), and the
+ * factory for each kind of actor. Only this file and broker.ts see all layers.
  */
 import { join } from 'node:path'
 import { Controller } from '../actors/controller/controller.ts'
@@ -59,36 +59,48 @@ import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { Scans } from './scans.ts'
 
-/** Bytes that one partition may have from one thread's connections at a time; requests: its share of the partition's mailbox. */
+/**
+ * The bytes that one thread's connections may have in flight to one partition. The number of requests is limited to the
+ * thread's share of the partition's mailbox.
+ */
 const creditBytesMax = 8 * 1024 * 1024
-/** For requests that do not fit into one read: of all threads, and the least of one. All clients of a partition can be on its thread, however many there are. */
+/**
+ * The memory for requests that do not fit into one read: the total for all threads, and the minimum per thread. The
+ * minimum exists because all clients of a partition may be on its thread, however many threads there are.
+ */
 const requestMemoryBytes = 64 * 1024 * 1024
 const threadRequestMemoryBytesMin = 32 * 1024 * 1024
 const unsentBytesMax = 16 * 1024 * 1024
 const partitionsMax = 50_000
-/** Files that a thread keeps open for reading, and connections above the limit that it keeps open for HTTP. Fewer if the limit of descriptors is low. */
+/**
+ * The most files that a thread keeps open for reading, and also the most surplus connections that it keeps open for
+ * HTTP. Both are lower if the file descriptor limit is low.
+ */
 const filesReadMax = 128
 /** A file that is not read any more is closed after one or two such periods. */
 const closeUnusedEveryS = 15
 const listenPollMs = 5
-/** A start that waits longer says what for. */
+/** A start that waits longer than this logs what it is waiting for. */
 const tellWaitMs = 1000
-/** Elections take about a second: only partitions that stay without a leader are worth a line. */
+/** Elections take about a second, so only partitions that stay without a leader are worth a log line. */
 const leaderlessEveryS = 10
-/** Each leadership takes some milliseconds to go elsewhere, and many go at a time. */
+/** The time for handing over all leaderships. Each transfer takes a few milliseconds, and many run concurrently. */
 const leaveMs = 3000
-/** From the hand-over to the end of the connections: clients find the new leaders, and what is under way is answered. With {@link leaveMs} it leaves a third of a stop's 10 s for closing logs. */
+/**
+ * The time from the hand-over until connections close, in which clients find the new leaders and requests in flight
+ * complete. Together with {@link leaveMs}, it leaves a third of a stop's 10 s for closing the logs.
+ */
 const drainMs = 3000
-/** Of that, clients that do not go quiet have so much: a second is left for answers that are still due. */
+/** The part of `drainMs` in which new requests are still served. The last second is for outstanding responses. */
 const lingerMsMax = 2000
-/** Clients that are told of a new leader ask for the metadata and go there within a few round trips. */
+/** The silence after which clients count as gone. They refresh metadata and move within a few round trips. */
 const quietMs = 300
 const drainPollMs = 5
 const jobsBackMs = 250
-/** A batch that is opened to find a timestamp may become this large. */
+/** The maximum decompressed size of a batch that is searched for a timestamp. */
 const decompressedBytesMax = 64 * 1024 * 1024
 
-/** What a thread runs whose outside is what `openPorts` says. */
+/** Returns the program of a reactor thread that reaches the outside world through the result of `openPorts`. */
 export function reactorProgram (
   openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts
 ): Program<ReactorInit> {
@@ -115,20 +127,20 @@ class Reactor {
   readonly #logs: ReactorLogs
   readonly #replicas: ReplicaFactory
   readonly #partitions: PartitionFactory
-  /** Of all threads. */
+  /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
-  /** These three belong to the present incarnation of the network actor. */
+  /** These three belong to the current incarnation of the network actor. */
   #gateway: Gateway | undefined
   #kafka: KafkaServer | undefined
   #pages: BrokerPages | undefined
   readonly #listeners: Array<{ close(): void }> = []
-  /** Of the present life of the network actor; undefined until a client comes. */
+  /** Belongs to the current incarnation of the network actor; undefined until the first job client connects. */
   #jobs: JobsServer | undefined
-  /** On the one thread that runs it. */
+  /** Set only on the thread that runs the in-memory coordinator. */
   #groups: GroupsInMemory | undefined
   #wheel: TimingWheelActor | undefined
   #draining = false
-  /** Why this program must not take part in its cluster. */
+  /** Set if this version of the broker is too old for its cluster. */
   #unfit: Unstartable | undefined
 
   constructor (context: ThreadContext<ReactorInit>, ports: ReactorPorts) {
@@ -253,7 +265,7 @@ class Reactor {
     return new TimingWheelActor(now => this.#partitions.date.at(now), this.#ports.clock.monotonicMs())
   }
 
-  // ---- edge
+  // ---- network
 
   #makeNetwork ({ self, incarnation }: ActorContext): Actor {
     const { init, system, thread, threads } = this.#context
@@ -328,7 +340,7 @@ class Reactor {
     }
   }
 
-  /** Listens once this thread knows the topics: a client that came earlier would be told that they do not exist. */
+  /** Listens once this thread has the metadata. An earlier client would be told that its topics do not exist. */
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
     const { clients, ofThread } = spec
     const { clock } = this.#ports
@@ -366,11 +378,14 @@ class Reactor {
     ) {
       await this.#ports.sleep(drainPollMs)
     }
-    // The partitions close next: by then it is written that the workers' jobs are ready for others.
+    // The partitions close next, so allow time for the release of the workers' jobs to be written.
     if (this.#jobs?.end() === true) await this.#ports.sleep(jobsBackMs)
   }
 
-  /** Others lead on what is led here; until they do, clients are served. @returns how many partitions were given to them */
+  /**
+   * Hands this broker's leaderships to other brokers, while clients are still served.
+   * @returns how many partitions were handed over
+   */
   async #leave (): Promise<number> {
     const gateway = this.#gateway
     const reply = await gateway?.callAsync(
@@ -382,8 +397,9 @@ class Reactor {
   }
 
   /**
-   * Goes on answering after others lead, mostly that somebody else leads and who: a client that loses its connection instead takes that for a broker
-   * that died, and waits before it looks who leads now. Ends when nobody wants to write or read here any more.
+   * Keeps responding after the hand-over, mostly with the new leaders. A client that loses its connection instead
+   * assumes that the broker died, and backs off before it looks up the leader. Ends when produce and fetch requests
+   * stop.
    */
   async #linger (): Promise<void> {
     const { clock } = this.#ports
@@ -495,7 +511,7 @@ class Reactor {
       defaultReplicas: config.defaultReplicationFactor,
       controllerVoters: config.controllerVoters,
       partitionsMax,
-      // In a cluster most new partitions may go to other brokers.
+      // In a cluster, most new partitions may go to other brokers, so only one is checked for here.
       shortageFor: partitions => this.#ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
       timing: { ...controllerTiming, sessionMs: config.brokerSessionMs },
       usedBytes: () => this.#total(metrics.logBytes),

@@ -1,4 +1,4 @@
-/** All that brokers ask each other's partitions. */
+/** All kinds of messages that a broker may send to the partitions of another broker. */
 import { remoteJobKinds } from '../actors/jobs/remote-kinds.ts'
 import { remoteTransactionKinds } from '../actors/transactions/remote-kinds.ts'
 import type { RemoteKinds } from '../replica/link-messages.ts'

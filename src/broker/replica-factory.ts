@@ -1,4 +1,4 @@
-/** Makes the replicas of a reactor thread: joins a group's log to the votes, the links and the disk reads of this broker. */
+/** Creates the replicas of a reactor thread: wires a group's log to this broker's votes, peer links and disk reads. */
 import { ReplicaState, type DerivedState } from '../replica/replica-state.ts'
 import { metadataGroupKey } from '../actors/controller/options.ts'
 import { entriesReader } from '../replica/entries.ts'
@@ -15,11 +15,12 @@ import type { SegmentReader } from '../log/segment-reader.ts'
 import { peersId, votesId, type ReactorInit } from './actor-specs.ts'
 import type { RaftLimits } from '../raft/options.ts'
 
-/** On their way to one follower of one group. */
+/** The most bytes in flight to one follower of one group. */
 const inflightBytesMax = 8 * 1024 * 1024
 /**
- * As with the group commit of a disk: under load the next message takes along all that has come meanwhile, and costs no more than one
- * batch would have. One would leave the link idle between an answer and the next message.
+ * The most messages in flight to one follower. A low limit works like a group commit: under load, the next message
+ * carries all batches that arrived meanwhile, at about the cost of one. A limit of one would leave the link idle
+ * between a response and the next message.
  */
 const inflightMessagesMax = 2
 
@@ -28,7 +29,7 @@ export interface ReplicasOptions {
   readonly thread: ThreadIndex
   readonly random: RandomSource
   readonly reader: SegmentReader
-  /** For reads of followers that lag; undefined: they are not slowed. */
+  /** Throttles the reads for lagging followers; undefined for no throttle. */
   readonly throttle: ReadThrottle | undefined
   readonly metrics: MetricRow
   readonly logger: Logger
@@ -46,14 +47,14 @@ export class ReplicaFactory {
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax: config.performanceMaxBatchBytes }
   }
 
-  /** @param initial  the voters that the group was made with */
+  /** @param initial  the voters that the group was created with */
   state (initial: readonly MemberId[], owner: DerivedState): ReplicaState {
     return new ReplicaState({ voters: initial, outgoing: [], learners: [] }, owner)
   }
 
   /**
-   * @param loss       what is noted of the log here: that it is not what it was, see {@link Raft}
-   * @param intendedMembers      who is to be in the group, as the controller means it
+   * @param amnesia          the stored note that the log has or may have lost entries; see {@link Raft}
+   * @param intendedMembers  the members that the controller wants the group to have
    */
   make (
     group: RaftGroupKey,
@@ -73,7 +74,7 @@ export class ReplicaFactory {
       random,
       timing: this.#timing,
       limits: this.#limits,
-      // A broker that comes back can do nothing before it knows the metadata.
+      // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
       onElection: () => row.add(metrics.elections),
       onDamage: (offset, from) => {

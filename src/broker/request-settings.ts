@@ -1,4 +1,4 @@
-/** What answers to clients depend on, out of the broker's configuration. */
+/** Derives the settings that responses to clients depend on from the broker's configuration. */
 import type { ControllerOptions } from '../actors/controller/options.ts'
 import type { RequestOptions } from '../net/kafka/request-context.ts'
 import { ThreadAddresses } from '../net/kafka/thread-addresses.ts'
@@ -13,7 +13,7 @@ type Settings = Pick<
   'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads'
 >
 
-/** The threads of this broker that clients can reach one by one. */
+/** Returns the ports and actor placement of this broker's threads, if the threads have their own addresses. */
 export const reachableThreads = (
   { init: { threadPorts }, system }: ThreadContext<ReactorInit>
 ): ControllerOptions['threads'] =>
@@ -32,7 +32,7 @@ export function requestSettings (context: ThreadContext<ReactorInit>): Settings 
       ...config.deduplicationEnabled ? { 'ringmq.dedup': 'content' } : {}
     },
     compress: batchCompressor(config.compressionThresholdBytes, () => system.turn),
-    // Also without addresses of its own: clients get the same answer from all brokers.
+    // This is set even if the local threads have no addresses, so that all brokers give clients the same metadata.
     threads: new ThreadAddresses(thread, actor => threadOf(system.placement.lookup(actor)))
   }
 }

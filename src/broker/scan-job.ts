@@ -1,4 +1,4 @@
-/** A scan of a segment as a job for another thread: what runtime/offload.ts is told to call. */
+/** The function that runtime/offload.ts calls to scan a segment on another thread. */
 import { RealDisk } from '../disk/disk.ts'
 import { scanFile, type ScanRequest, type ScanResult } from '../log/scan.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Scans of segments for one reactor thread: recovery's, and the slow round over closed segments that finds damage while
- * there may still be a backup. Large ones run on another thread, whose pool is loaded by the first of them.
+ * Runs the segment scans of one reactor thread: those of recovery, and the slow scrub of closed segments that finds
+ * damage while there may still be a backup. Large scans run on another thread, which the first of them starts.
  */
 import type { Logger } from '../base/logging/logger.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -9,10 +9,10 @@ import { scanFile, type Scan } from '../log/scan.ts'
 import { Scrubber } from '../log/scrub.ts'
 import type { Offload } from '../runtime/offload.ts'
 
-/** Smaller scans are made here: they take less than handing them over. */
+/** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
 const offloadLimits = { threadsMax: 1, queueMax: 100_000 }
-/** One step of the scrub, 8 MiB, in this time: under a megabyte a second for all partitions of the thread. */
+/** The scrub reads 8 MiB per step, which at this interval is under 1 MB/s for all partitions of the thread. */
 const scrubStepMs = 10_000
 
 interface Scrubbed {
@@ -27,14 +27,14 @@ export class Scans {
   readonly #logger: Logger
   readonly #onDamage: () => void
   #pool: Promise<Offload> | undefined
-  /** First in line is the one to scrub next. */
+  /** The logs to scrub, with the next one first. */
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
 
   /**
    * @param offloads  whether another thread sees the same disk
-   * @param every     calls back each so many milliseconds, until what it returns is called
+   * @param every     calls back every `periodMs`, until the returned function is called
    */
   constructor (
     options: {
@@ -66,7 +66,7 @@ export class Scans {
     )
   }
 
-  /** Reads the log's closed segments again, round after round, until {@link remove}. */
+  /** Scrubs the log's closed segments, round after round, until {@link remove}. */
   add (name: string, log: Log): void {
     this.#scrubbed.push({ name, log, scrubber: new Scrubber() })
   }
@@ -82,7 +82,7 @@ export class Scans {
     await (await this.#pool)?.close()
   }
 
-  /** Scans one piece of the first log that has one; a log whose round is over goes to the end of the line. */
+  /** Scans the next range of the first log that has one. A log whose round is over moves to the end of the queue. */
   async #step (): Promise<void> {
     try {
       for (let left = this.#scrubbed.length; left > 0; left--) {
@@ -94,7 +94,7 @@ export class Scans {
           continue
         }
         const damage = first.scrubber.done(request, await this.scan(request))
-        // Retention may have removed the segment meanwhile: then there was nothing to find.
+        // Retention may have removed the segment meanwhile, in which case the damage is not real.
         if (damage === undefined || !first.log.segments.some(segment => segment.base === damage.segmentBase)) return
         this.#onDamage()
         this.#logger.error(

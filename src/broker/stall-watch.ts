@@ -1,13 +1,13 @@
 /**
- * Finds the job queue and the coordinators that lead on this thread and serve nobody. Elections and starts do not
+ * Detects a job queue or coordinator that leads on this thread but completes no requests. Elections and starts do not
  * count, because they make progress or end much sooner.
  */
 import type { Logger } from '../base/logging/logger.ts'
 import type { Replica } from '../replica/replica.ts'
 
-/** Checks come each second. They are counted, not timed, so that a process that was suspended reports nothing. */
+/** Checks run every second. They are counted, not timed, so that a process that was suspended reports nothing. */
 export const stalledChecksMin = 15
-/** A leader that starts to serve gets one more check for so much log: it may be loading millions of jobs. */
+/** A leader that is not serving yet gets one more check per this many log bytes. It may be loading millions of jobs. */
 export const loadBytesPerCheck = 32 << 20
 
 export interface Service {
@@ -16,15 +16,15 @@ export interface Service {
   }
   readonly topic: string
   readonly partition: number
-  /** Whether it takes requests. */
+  /** Whether the service accepts requests. */
   isServing(): boolean
-  /** Exclusive: it has applied its log up to here. */
+  /** Returns the exclusive end of the entries that the service has applied. */
   appliedEnd(): number
 }
 
 export class StallWatch {
   readonly #logger: Logger
-  /** `checks`: how many in a row have found it waiting at `appliedEnd`. */
+  /** `checks` counts the consecutive checks that found the service waiting at `appliedEnd`. */
   readonly #services = new Map<Service, { appliedEnd: number, checks: number, isStalled: boolean }>()
 
   constructor (logger: Logger) {
@@ -37,14 +37,14 @@ export class StallWatch {
     return () => this.#services.delete(service)
   }
 
-  /** @returns how many are stalled */
+  /** @returns the number of stalled services */
   check (): number {
     let stalled = 0
     for (const [service, seen] of this.#services) {
       const { replica: { role, log }, topic, partition } = service
       const appliedEnd = service.appliedEnd()
       const isServing = service.isServing()
-      // A log that refuses writes is reported as that.
+      // A log that rejects writes is reported separately, so it does not count as stalled.
       const waits = role === 'leader' && log.rejection === undefined && (!isServing || appliedEnd < log.logEndOffset)
       seen.checks = waits && appliedEnd === seen.appliedEnd ? seen.checks + 1 : 0
       seen.appliedEnd = appliedEnd

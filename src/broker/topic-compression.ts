@@ -1,6 +1,6 @@
 /**
- * Compresses batches of clients as their topic says, before they are handed to the partition. The partition and its replicas then treat a batch
- * like one that its producer compressed.
+ * Compresses the batches of clients according to their topic's settings, before they go to the partition. The partition
+ * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../base/config/config.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
@@ -18,9 +18,12 @@ import {
 } from '../record/record-batch.ts'
 import { RecordScan } from '../record/record-scan.ts'
 
-/** As in the partition's own check of batches. */
+/** The maximum decompressed size, the same as in the partition's own check of batches. */
 const unpackedBytesMax = 16 * 1024 * 1024
-/** What is compressed within one turn: more would hold up the other clients and the partitions of the thread. It takes 15 ms, with gzip 75 ms. */
+/**
+ * The most bytes compressed in one turn, which takes 15 ms, or 75 ms with gzip. More would delay the other clients and
+ * partitions of the thread.
+ */
 const turnBytesMax = 2 * 1024 * 1024
 
 /** Returns the settings of new topics that come from the broker's `compression_enabled` and `compression_type`. */
@@ -31,11 +34,12 @@ export function compressionDefaults (
 }
 
 /**
- * Returns a function that compresses a batch with the codec that a topic's `compression.type` names. A batch that is too small, or would not
- * get smaller, stays as it is, and so does what is too much for one turn. Of a malformed one the partition says what is wrong.
+ * Returns a function that compresses a batch with the codec that a topic's `compression.type` names. A batch stays
+ * unchanged if it is too small, would not shrink, or exceeds the budget of the turn. So does a malformed batch, whose
+ * error the partition reports.
  *
- * @param thresholdBytes  size of the smallest batch that is compressed
- * @param turn            counts the thread's turns
+ * @param thresholdBytes  the size of the smallest batch that is compressed
+ * @param turn            returns the thread's turn counter
  */
 export function batchCompressor (
   thresholdBytes: number,
@@ -74,7 +78,7 @@ function unpacked (codec: number, payload: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** The batch's header before other bytes of the same records. */
+/** Returns the batch with its records replaced by `packed`, and with its length, codec and CRC updated. */
 function withRecords (batch: Uint8Array, packed: Uint8Array, codec: Codec): Uint8Array {
   const result = new Uint8Array(batchHeaderBytes + packed.length)
   result.set(batch.subarray(0, batchHeaderBytes))

@@ -1,4 +1,4 @@
-/** What the servers of all protocols decide alike about connections: which to reject, and which ends to log. */
+/** The connection policy that all client protocols share: which connections to reject, and which closes to log. */
 import type { RateLimitedLogger } from './rate-limited-logger.ts'
 import type { Connection } from './connection.ts'
 
@@ -10,7 +10,7 @@ export interface ConnectionCapacity {
 
 export const idleReason = 'idle'
 export const stopReason = 'the broker stops'
-/** These ends of a connection are ordinary. */
+/** Ordinary close reasons, which are not logged. */
 const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', idleReason, stopReason])
 
 /** Returns why a new socket must be rejected while `count` others are served, or undefined if it is accepted. */

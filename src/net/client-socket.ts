@@ -1,11 +1,11 @@
-/** The socket of a client as a connection uses it, and what else of the event loop a connection needs: a simulator has its own. */
+/** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
 
-/** What {@link net.Socket} has of it, with its meaning. */
+/** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
 export interface ClientSocket {
   readonly writableLength: number
   readonly destroyed: boolean
-  /** `written` is told when the kernel has taken these bytes and all before them. */
+  /** `written` is called when the kernel has accepted these bytes and all earlier ones. */
   write(bytes: Uint8Array, written?: () => void): boolean
   cork(): void
   uncork(): void
@@ -19,27 +19,27 @@ export interface ClientSocket {
   once(event: 'drain' | 'close', listener: () => void): this
 }
 
-/** Where what is read goes: into the buffer that is asked for first. */
+/** The destination of reads: the socket calls `buffer`, reads into the result, then calls `callback`. */
 export interface ReadInto {
   buffer(): Uint8Array
-  /** @returns false: no more, until the socket is resumed */
+  /** @returns false to stop reading until the socket is resumed */
   callback(count: number, buffer: Uint8Array): boolean
 }
 
 export interface ClientSockets {
   /**
-   * Makes a socket of what a listener accepted; it reads at once.
-   * @param ended  told when the client has sent its last byte: the socket stays open for answers, and a peer that is gone is noticed
-   *               though nothing is sent. Left out: the socket closes by itself
+   * Wraps a handle that a listener accepted in a socket, which starts reading at once.
+   * @param ended  called when the client has sent its last byte. The socket then stays open for responses, and TCP
+   *   keep-alive detects a dead client. Without `ended`, the socket closes by itself.
    */
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
-  /** Calls back after the sockets that are ready now. */
+  /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
-  /** Calls back after `delayMs`, unless the returned function is called; the process does not stay for it. */
+  /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */
   later(delayMs: number, callback: () => void): () => void
 }
 
-/** Silence after which the system asks whether the other side is still there. */
+/** The idle time after which the operating system sends keep-alive probes. */
 const keepAliveMs = 60_000
 
 export const nodeSockets: ClientSockets = {

@@ -1,6 +1,7 @@
 /**
- * One client connection: gives its owner the requests that a {@link FrameCutter} finds in the byte stream, and writes answers in the
- * order of their requests. It reads no further while its owner does not take a request, or its client does not take answers.
+ * One client connection. It passes the requests that a {@link FrameCutter} finds in the byte stream to its owner, and
+ * writes the responses in request order. It stops reading while the owner cannot accept a request, or the client does
+ * not read its responses.
  */
 import { assert } from '../base/assert.ts'
 import { type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
@@ -8,72 +9,79 @@ import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.
 import type { FramePool } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
-/** Memory that a request gets in advance: one with a usual batch does not move while it arrives. */
+/**
+ * The memory that a partial request gets in advance, so that one with a typical batch is not moved while it arrives.
+ */
 const claimBytesMax = 1024 * 1024 + 64 * 1024
 
 /**
- * A frame that has begun holds memory that others wait for. It has a minute, as a lost packet may cost half of one; by then and from
- * then on as much of it must have come as the slowest line brings that is of use, or its connection is closed.
+ * A partial frame holds memory that other connections may be waiting for. It gets a grace period of a minute, because a
+ * lost packet can cost half a minute. After that, the frame must arrive at the rate of the slowest usable network link,
+ * or the connection is closed.
  */
 const frameGraceMs = 60_000
 const frameBytesPerSecondMin = 16 * 1024
 
-/** A client that does not take what was sent before its connection ended gets so much time for it. */
+/** How long a client has to read the remaining responses after the broker has ended the connection. */
 const lingerMs = 5000
 
 const nothing = new Uint8Array(0)
 
-/** Whoever lent bytes to a connection. */
+/** The owner of memory that is lent to a connection for writing. */
 export interface Lender {
-  /** The bytes have left, or never will. Called once. */
+  /** Called once, when the bytes have been sent or never will be. */
   release(): void
 }
 
-/** Another protocol than Kafka's: it gets the bytes as they come. */
+/** The reader of a protocol other than Kafka's. It gets the bytes as they arrive, without framing. */
 export interface Receiver {
   /** `chunk` is borrowed. */
   receive(chunk: Uint8Array): void
-  /** Nothing may be read, until {@link Connection.resume}. Left out: never. */
+  /** Whether reading must pause until {@link Connection.resume}. If this is absent, the receiver never pauses. */
   readonly waits?: boolean
 }
 
-/** A receiver from the first byte on, whose client may end its side and still wait for answers. */
+/** A receiver that reads from the first byte on. Its client may close its side and still wait for responses. */
 export interface FirstReceiver extends Receiver {
-  /** The client sends nothing more. */
+  /** Called when the client has sent its last byte. */
   ended(): void
 }
 
-/** What the owner of a connection does with what it brings. Without the first two its connection needs a receiver. */
+/** Handles the events of a connection. Without `handleFrame` and `handleHttp`, the connection needs a receiver. */
 export interface ConnectionOwner {
   /**
-   * Handles one request frame, `bytes[start..end)` without its length prefix. Borrowed: valid until this returns.
-   * @returns false: not now. The connection keeps the frame, stops reading, and offers it again after {@link Connection.resume}.
+   * Handles one request frame, `bytes[start..end)` without its length prefix. The bytes are valid until this returns.
+   * @returns false if the owner cannot accept the frame now. The connection keeps the frame, stops reading, and offers
+   *   the frame again after {@link Connection.resume}.
    */
   handleFrame?(connection: Connection, bytes: Uint8Array, start: number, end: number): boolean
-  /** The stream is not Kafka frames but begins like an HTTP request. `first` is borrowed. */
+  /** Called when the stream begins like an HTTP request instead of a Kafka frame. `first` is borrowed. */
   handleHttp?(connection: Connection, first: Uint8Array): void
-  /** Called once, whoever closed. */
+  /** Called once, whichever side closed the connection. */
   handleClosed(connection: Connection): void
-  /** Something was queued: {@link Connection.flush} wants to be called at the end of this turn. Called for each write; left out: the owner only {@link Connection.send sends}. */
+  /**
+   * Called for each queued write: the owner must call {@link Connection.flush} at the end of this turn. An owner that
+   * only uses {@link Connection.send} can omit this.
+   */
   handleDirty?(connection: Connection): void
 }
 
 export interface ConnectionLimits {
-  /** Largest frame, length prefix excluded; a larger one closes the connection. */
+  /** The maximum frame size, without the length prefix. A larger frame closes the connection. */
   readonly requestBytesMax: number
-  /** Answers not yet taken by the client; above it nothing more is read from the client. */
+  /** Reading pauses while more response bytes than this are unsent. */
   readonly unsentBytesMax: number
 }
 
 export class Connection implements CutterOwner {
   readonly id: number
   readonly remote: string
-  /** Monotonic milliseconds of the last byte in either direction, as the owner's sweep has seen it. */
+  /** The monotonic time at which the owner's sweep last saw traffic in either direction. */
   lastActiveMs = 0
   closed = false
   /** Why the connection was closed, for the log line; undefined while open or when the client left. */
   closeReason: string | undefined
-  /** Told after the owner. */
+  /** Called after the owner's `handleClosed`. */
   onClosed: (() => void) | undefined
 
   readonly #sockets: ClientSockets
@@ -84,22 +92,22 @@ export class Connection implements CutterOwner {
   readonly #cutter: FrameCutter
   readonly #joiner: WriteJoiner
 
-  /** For so long the present frame has been read, as the owner's sweep counts; -1: it has not seen it. */
+  /** How long the current frame has been arriving, as counted by the owner's sweep; -1 until a sweep has seen it. */
   #frameMs = -1
   #paused = false
-  /** A frame has come: the client speaks Kafka. */
+  /** Whether a Kafka frame has arrived on this connection. */
   #speaksKafka = false
   #receiver: Receiver | undefined
 
-  /** Since the last {@link takeTraffic}. */
+  /** The traffic since the last {@link takeTraffic}. */
   #bytesRead = 0
   #bytesWritten = 0
   readonly #out: Uint8Array[] = []
   #lenders: Lender[] = []
   #draining = false
-  /** What was queued leaves; nothing more is read or written. */
+  /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
   #ending = false
-  /** Frames are being handed on: an order to resume that comes from there waits until that is over. */
+  /** Whether frames are being passed to the owner. A {@link resume} during that time is deferred until the end. */
   #consuming = false
   #resumeWanted = false
 
@@ -113,7 +121,7 @@ export class Connection implements CutterOwner {
     pool: FramePool
     joiner: WriteJoiner
     receiver?: FirstReceiver
-    /** Undefined: the system's. */
+    /** Defaults to Node's sockets. */
     sockets?: ClientSockets | undefined
   }) {
     this.id = options.id
@@ -144,22 +152,22 @@ export class Connection implements CutterOwner {
     this.#socket.resume()
   }
 
-  /** Queues bytes for this connection; they leave with the next {@link flush}. They must stay as they are until written. */
+  /** Queues bytes for the next {@link flush}. The bytes must not change until they have been sent. */
   write (bytes: Uint8Array): void {
     if (this.closed || this.#ending) return
     this.#out.push(bytes)
     this.#owner.handleDirty!(this)
   }
 
-  /** Names who lent bytes of what is queued, or will be before the next {@link flush}. */
+  /** Registers the lender of bytes that are queued, or will be queued before the next {@link flush}. */
   lend (lender: Lender): void {
     if (this.closed) lender.release()
     else this.#lenders.push(lender)
   }
 
   /**
-   * Hands everything queued to the socket.
-   * @returns true when the kernel has taken all of it: the memory of the bytes is free again
+   * Writes all queued bytes to the socket.
+   * @returns true if the kernel has accepted all of them, so that their memory can be reused
    */
   flush (): boolean {
     const out = this.#out
@@ -199,9 +207,9 @@ export class Connection implements CutterOwner {
   }
 
   /**
-   * Hands one piece to the socket at once, for an owner that queues nothing.
-   * @param lender  told when the kernel has taken the piece later
-   * @returns true when the kernel has taken it, or never will
+   * Writes one buffer to the socket at once, for an owner that queues nothing.
+   * @param lender  released when the kernel has accepted the bytes, but only if this returns false
+   * @returns true if the kernel has accepted the bytes, or never will
    */
   send (bytes: Uint8Array, lender: Lender): boolean {
     if (this.closed || this.#ending) return true
@@ -220,7 +228,7 @@ export class Connection implements CutterOwner {
     this.#socket.pause()
   }
 
-  /** Offers the frame that was not admitted again, if there is one, and reads on. */
+  /** Offers the frame that was not admitted again, if there is one, and resumes reading. */
   resume (): void {
     if (this.#consuming) {
       this.#resumeWanted = true
@@ -230,7 +238,8 @@ export class Connection implements CutterOwner {
     this.#consuming = true
     const used = this.#cutter.offerAgain()
     this.#endConsuming()
-    // Within a `receive` the requests just handed on still wait in mailboxes, as views of these bytes, until it is over.
+    // Inside a `receive`, the requests that were just passed on wait in mailboxes as views of this buffer, so the
+    // buffer is released only after the turn.
     if (used !== undefined) this.#sockets.afterTurn(() => this.#pool.release(used))
     if (this.#paused && this.#canRead()) {
       this.#paused = false
@@ -238,7 +247,7 @@ export class Connection implements CutterOwner {
     }
   }
 
-  /** Writes what is queued, then ends the connection; what the client sends from now on is not looked at. `reason` is for the log. */
+  /** Writes the queued bytes, then ends the connection. Further input is ignored. `reason` is for the log. */
   end (reason: string): void {
     if (this.#ending || this.closed) return
     this.closeReason ??= reason
@@ -257,16 +266,16 @@ export class Connection implements CutterOwner {
     this.#socket.destroy()
   }
 
-  /** True while a frame has begun and not ended: what the sweep of slow clients looks for. */
+  /** Whether a frame has arrived only in part. The sweep for slow clients checks this. */
   get midFrame (): boolean {
     return this.#cutter.begunBytes > 0
   }
 
   /**
-   * Whether the frame that has begun comes so slowly that its client may only want to hold memory. While nothing is read from the
-   * client, its time stands still.
+   * Whether the current frame arrives so slowly that the client may only be trying to hold memory. Time during which
+   * reading is paused does not count.
    *
-   * @param elapsedMs  since the last call
+   * @param elapsedMs  the time since the last call
    */
   isFrameLate (elapsedMs: number): boolean {
     if (!this.midFrame || this.#paused) return false
@@ -274,7 +283,7 @@ export class Connection implements CutterOwner {
     return this.#cutter.begunBytes < (this.#frameMs - frameGraceMs) / 1000 * frameBytesPerSecondMin
   }
 
-  /** Returns how many bytes came and went since the last call. */
+  /** Returns the bytes read and written since the last call. */
   takeTraffic (): { read: number, written: number } {
     const traffic = { read: this.#bytesRead, written: this.#bytesWritten }
     this.#bytesRead = 0
@@ -287,7 +296,7 @@ export class Connection implements CutterOwner {
     this.#receiver = receiver
   }
 
-  // ---- what comes in
+  // ---- input
 
   #handleRead (count: number, buffer: Uint8Array): boolean {
     this.#bytesRead += count
@@ -342,7 +351,7 @@ export class Connection implements CutterOwner {
     this.destroy('no memory left for its request: too many clients send large ones at once')
   }
 
-  // ---- what goes out
+  // ---- output
 
   #releaseAll (): void {
     if (this.#lenders.length === 0) return
@@ -351,7 +360,7 @@ export class Connection implements CutterOwner {
     for (const lender of lenders) lender.release()
   }
 
-  /** The kernel has not taken everything: an empty write behind it tells when it has. */
+  /** Releases the lenders once the kernel has accepted all bytes, as the callback of an empty write signals. */
   #releaseWhenWritten (): void {
     if (this.#lenders.length === 0) return
     const lenders = this.#lenders
@@ -372,12 +381,15 @@ export class Connection implements CutterOwner {
   }
 }
 
-/** Returns whether the bytes begin a TLS handshake (record type 22, version 3.x). As a frame length they are above 350 MB. */
+/**
+ * Returns whether the bytes begin a TLS handshake (record type 22, version 3.x). As a frame length they are above 350
+ * MB.
+ */
 function isTls (bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 22 && bytes[at + 1] === 3
 }
 
-/** 'GET ', 'HEAD', 'POST', 'PUT ', 'DELE', 'OPTI': read as a frame length each is over a gigabyte. */
+/** Returns whether the bytes begin an HTTP request. As a frame length, each of these prefixes is over a gigabyte. */
 function isHttp (bytes: Uint8Array, at: number): boolean {
   const word = String.fromCharCode(bytes[at]!, bytes[at + 1]!, bytes[at + 2]!, bytes[at + 3]!)
   return word === 'GET ' || word === 'HEAD' || word === 'POST' || word === 'PUT ' || word === 'DELE' || word === 'OPTI'

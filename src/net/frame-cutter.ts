@@ -1,75 +1,78 @@
 /**
- * Cuts the byte stream of one connection, a client's or another broker's, into frames: an int32 length, big-endian, and so many bytes.
+ * Splits the byte stream of one client or peer connection into frames: a big-endian int32 length, then that many bytes.
  *
- * It copies nothing where it can. All connections of a thread read into one shared buffer, and frames are handled in place. A frame
- * that does not end within a read moves to a buffer from the pool, into which the socket then reads directly.
+ * The cutter avoids copies. All connections of a thread read into one shared buffer, and frames are handled in place. A
+ * frame that does not end within a read moves to a buffer from the pool, into which the socket then reads directly.
  *
  * ```
- *  socket --read--> [ shared read buffer | frame | frame | begin of a fr ]
+ *  socket --read--> [ shared read buffer | frame | frame | partial frame ]
  *                                                          | copied once
  *                                                          v
- *         --read-----------------------------> [ begin of a frame ........ ]  from the frame pool
+ *         --read-----------------------------> [ partial frame ........... ]  from the frame pool
  * ```
- * When the pool has no memory to lend, the connection waits with a copy of what has come, at most one read, and holds nothing of the
- * pool meanwhile: connections that wait do not wait for each other.
+ * When the pool is exhausted, the connection waits with a copy of the bytes received so far, at most one read. It holds
+ * no pool memory meanwhile, so waiting connections cannot deadlock each other.
  */
 import type { FramePool, FrameWaiter } from './frame-pool.ts'
 
 const lengthBytes = 4
 /**
- * Fewer bytes of a frame than this are kept outside the pool, so that connections that send only a length or a header
- * take no memory from others. The pool's buffers are all larger, which tells the two kinds apart.
+ * A partial frame smaller than this is kept outside the pool, so that connections that send only a length or a header
+ * take no memory from others. All pool buffers are larger, so the size tells the two kinds apart.
  */
 const stubBytes = 512
-/** A frame gets at most this multiple of what has arrived, so a length that lies costs little. */
+/** A frame's buffer is at most this multiple of the bytes received, so a false length costs little memory. */
 const advanceFactorMax = 32
 
-/** `later`: the cutter keeps the frame and all behind it until {@link FrameCutter.offerAgain}. `enough`: it hands on nothing more. */
+/**
+ * The owner's verdict on a frame. After `later`, the cutter keeps the frame and all following bytes until
+ * {@link FrameCutter.offerAgain}. After `enough`, it delivers no more frames.
+ */
 export type FrameResult = 'taken' | 'later' | 'enough'
 
 export interface CutterOwner {
-  /** Handles a whole frame, `bytes[start..end)` without its length. Borrowed: valid until this returns. */
+  /** Handles a whole frame, `bytes[start..end)` without its length. The bytes are valid until this returns. */
   frame(bytes: Uint8Array, start: number, end: number): FrameResult
-  /** `bytes[start..end)`, borrowed, begin with `size`, which is no frame's length. Called at most once; nothing follows it. */
+  /** Called when the borrowed `bytes[start..end)` begin with the invalid frame length `size`. No calls follow. */
   invalidLength(size: number, bytes: Uint8Array, start: number, end: number): void
-  /** There is no memory for a frame, not even to wait for some. Called at most once; nothing follows it. */
+  /** Called when there is no memory for a frame and too many connections already wait for memory. No calls follow. */
   starved(): void
-  /** The memory for which the cutter waited is there: read on. */
+  /** Called when the cutter has got the memory that it waited for, so that reading can resume. */
   resume(): void
 }
 
 export interface CutterOptions {
-  /** Into which all connections of the thread read. */
+  /** The read buffer that all connections of the thread share. */
   readonly shared: Uint8Array
   readonly pool: FramePool
   readonly owner: CutterOwner
-  /** Smallest frame, without its length. */
+  /** The minimum frame size, without the length prefix. */
   readonly frameBytesMin: number
   readonly frameBytesMax: number
   readonly claimBytesMax: number
 }
 
 export class FrameCutter implements FrameWaiter {
-  /** Largest frame, without its length. */
+  /** The maximum frame size, without the length prefix. */
   frameBytesMax: number
   /**
-   * Most memory that a frame gets in advance, so that a usual request is not moved while it arrives. A larger frame
-   * gets twice what has arrived, each time that is too little. 0: nothing in advance.
+   * The most memory that a partial frame gets in advance, so that a typical request is not moved while it arrives. The
+   * buffer of a larger frame doubles each time it fills up. With 0, no memory is given in advance.
    */
   claimBytesMax: number
   readonly #frameBytesMin: number
   readonly #shared: Uint8Array
   readonly #pool: FramePool
   readonly #owner: CutterOwner
-  /** The frame being put together, its length included; undefined while reads go to the shared buffer. */
+  /** The frame being assembled, including its length; undefined while reads go to the shared buffer. */
   #assembly: Uint8Array | undefined
   #filled = 0
-  /** Bytes of the whole frame with its length; 0 while the length itself is incomplete. */
+  /** The size of the whole frame, including its length; 0 while the length itself is incomplete. */
   #frameBytes = 0
-  /** The owner wants a frame later. It stands in `#assembly` at `#stalledAt`, and what came behind it follows. */
+  /** Whether the owner has deferred a frame. That frame is in `#assembly` at `#stalledAt`, followed by later bytes. */
   #stalled = false
   #stalledAt = 0
-  /** The begin of a frame for which there is no memory yet: a copy outside of the pool, in which nothing more is read meanwhile. */
+  /** A copy, outside the pool, of a partial frame that waits for pool memory. Nothing is read while it is set. */
   #apart: Uint8Array | undefined
   #ended = false
 
@@ -82,7 +85,7 @@ export class FrameCutter implements FrameWaiter {
     this.claimBytesMax = claimBytesMax
   }
 
-  /** Where the next read goes. */
+  /** The buffer for the next read. */
   get buffer (): Uint8Array {
     const assembly = this.#assembly
     if (assembly === undefined || this.#stalled) return this.#shared
@@ -92,25 +95,25 @@ export class FrameCutter implements FrameWaiter {
     )
   }
 
-  /** It waits for its owner or for memory: nothing may be read meanwhile. */
+  /** Whether reading must pause, because the cutter waits for its owner or for memory. */
   get waits (): boolean {
     return this.#stalled || this.#apart !== undefined
   }
 
-  /** A frame waits for its owner. */
+  /** Whether a frame waits for the owner to accept it. */
   get stalled (): boolean {
     return this.#stalled
   }
 
-  /** What has come of a frame that is not whole yet and has a buffer; 0: there is none. */
+  /** The bytes received of a partial frame that has a buffer; 0 if there is no such frame. */
   get begunBytes (): number {
     return this.#assembly === undefined || this.#stalled ? 0 : this.#filled
   }
 
   /**
-   * Takes note of a read, and hands on the frames that are whole.
-   * @param buffer  as {@link buffer} gave it, before a wait perhaps
-   * @returns false: read nothing more, until told to
+   * Processes a read and delivers the complete frames.
+   * @param buffer  the buffer that {@link buffer} returned, possibly before a pause
+   * @returns false if reading must pause
    */
   take (count: number, buffer: Uint8Array): boolean {
     if (this.#ended) return false
@@ -122,7 +125,8 @@ export class FrameCutter implements FrameWaiter {
       this.#cut(assembly, 0, this.#filled + count, true)
       if (this.#assembly !== assembly) this.#release(assembly)
     } else {
-      // The first read after a wait: its buffer was chosen before the frame began to be put together. Joined by a copy.
+      // This is the first read after a pause. Its buffer was chosen before the assembly began, so the two are joined by
+      // a copy.
       const joined = new Uint8Array(this.#filled + count)
       joined.set(assembly.subarray(0, this.#filled))
       joined.set(buffer.subarray(0, count), this.#filled)
@@ -133,8 +137,8 @@ export class FrameCutter implements FrameWaiter {
   }
 
   /**
-   * Offers the frame that the owner wanted later again, if there is one, and those behind it.
-   * @returns memory for the caller to give back to the pool, as soon as nobody looks at the frames any more that were taken
+   * Offers the deferred frame to the owner again, if there is one, and then the frames after it.
+   * @returns a buffer that the caller must return to the pool once the accepted frames are no longer in use
    */
   offerAgain (): Uint8Array | undefined {
     if (!this.#stalled || this.#apart !== undefined) return undefined
@@ -145,7 +149,7 @@ export class FrameCutter implements FrameWaiter {
     return this.#assembly === assembly || assembly.length === stubBytes ? undefined : assembly
   }
 
-  /** Gives all memory up: nothing more comes. */
+  /** Releases all memory. Later input is ignored. */
   close (): void {
     this.#ended = true
     this.#pool.leave(this)
@@ -162,7 +166,10 @@ export class FrameCutter implements FrameWaiter {
     if (!this.#ended && this.#apart === undefined) this.#owner.resume()
   }
 
-  /** Hands on the whole frames in `bytes[start..end)` and keeps the rest; in place, where `pooled` bytes suffice. */
+  /**
+   * Delivers the complete frames in `bytes[start..end)` and keeps the rest. If `bytes` is `pooled` and large enough,
+   * the rest can stay in place.
+   */
   #cut (bytes: Uint8Array, start: number, end: number, pooled: boolean): void {
     while (end - start >= lengthBytes) {
       const size = (bytes[start]! << 24) | (bytes[start + 1]! << 16) | (bytes[start + 2]! << 8) | bytes[start + 3]!
@@ -190,7 +197,10 @@ export class FrameCutter implements FrameWaiter {
     if (start < end) this.#keep(bytes, start, end, 0, pooled)
   }
 
-  /** Keeps frames that must wait. Pooled bytes stay where they are: with many clients waiting, each would be moved again and again. */
+  /**
+   * Keeps the frames that must wait. Pooled bytes stay in place, because with many clients waiting they would otherwise
+   * be moved again and again.
+   */
   #stall (bytes: Uint8Array, start: number, end: number, pooled: boolean): void {
     this.#stalled = true
     if (pooled) {
@@ -203,7 +213,7 @@ export class FrameCutter implements FrameWaiter {
     }
   }
 
-  /** Moves `bytes[start..end)`, the begin of a frame, to a buffer of its own: the copy that a split frame costs. */
+  /** Moves the partial frame `bytes[start..end)` to a buffer of its own. This is the copy that a split frame costs. */
   #keep (bytes: Uint8Array, start: number, end: number, frameBytes: number, pooled: boolean): void {
     const kept = end - start
     const wanted = this.#wantedBytes(kept, frameBytes)

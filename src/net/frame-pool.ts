@@ -1,18 +1,24 @@
 /**
- * Memory for requests that do not fit into one read: buffers in powers of two, reused so that the same pages are
- * touched again and again. Bounded: with `bytesMax` lent out, further connections wait until a buffer comes back. What has
- * come already of their requests they keep meanwhile, in all at most as much again. One request that alone is larger may wait besides.
+ * A pool of buffers for requests that do not fit into one read. Buffer sizes are powers of two, and buffers are reused
+ * so that the same pages stay in use.
+ *
+ * The pool is bounded: when `bytesMax` is lent out, further connections wait until a buffer is returned. Meanwhile they
+ * keep the bytes that they have already received, up to another `bytesMax` in total. In addition, one request that
+ * alone exceeds `bytesMax` may wait.
  */
 import { assert } from '../base/assert.ts'
 
 const classBytesMin = 4 * 1024
-/** Room for requests of 8 MiB: as garbage they make V8 collect the whole heap each time. */
+/** Large enough to keep the buffers of 8 MiB requests, which as garbage would each cause a full V8 collection. */
 const idleBytesMaxDefault = 16 * 1024 * 1024
-/** So many buffers may be lent past the first in line; then nobody gets one before it, or a large request would wait for ever. */
+/**
+ * How many buffers may be lent ahead of the first waiter. After that, the first waiter must be served next, or a large
+ * request could starve.
+ */
 const passesMax = 1000
 
 export interface FrameWaiter {
-  /** As much as was waited for can be acquired. */
+  /** Called when the size that the waiter wanted can be acquired. */
   memoryFree(): void
 }
 
@@ -25,19 +31,19 @@ export class FramePool {
   readonly #bytesMax: number
   readonly #idleBytesMax: number
   readonly #idle = new Map<number, Uint8Array[]>()
-  /** In the order in which they came. */
+  /** The waiters, in arrival order. */
   readonly #waits = new Map<FrameWaiter, Wait>()
-  /** The waiter that keeps more than the whole bound. It is not counted, or nobody could wait beside it. */
+  /** The one waiter that keeps more than `bytesMax`. Its bytes are not counted, or no other connection could wait. */
   #oversized: FrameWaiter | undefined
   #idleBytes = 0
   #lentBytes = 0
   #keptBytes = 0
-  /** Buffers lent since the first in line became that. */
+  /** The number of buffers lent since the first waiter reached the head of the queue. */
   #passes = 0
   #serving = false
   #again = false
 
-  /** @param idleBytesMax  idle buffers kept for reuse; more than that goes back to the system */
+  /** @param idleBytesMax  the total size of the idle buffers kept for reuse; further ones become garbage */
   constructor (bytesMax: number, idleBytesMax = idleBytesMaxDefault) {
     this.#bytesMax = bytesMax
     this.#idleBytesMax = idleBytesMax
@@ -48,8 +54,8 @@ export class FramePool {
   }
 
   /**
-   * Lends a buffer of at least `bytes`, or undefined while the bound is reached. A buffer larger than the whole bound
-   * is lent when nothing else is, so that a large request is late rather than impossible.
+   * Lends a buffer of at least `bytes`, or returns undefined while the pool is exhausted. A buffer larger than
+   * `bytesMax` is lent when no other buffer is, so that a large request is delayed rather than impossible.
    */
   acquire (bytes: number): Uint8Array | undefined {
     if (!this.#hasCapacity(bytes) || this.#isOverdue) return undefined
@@ -76,9 +82,12 @@ export class FramePool {
     this.#serve()
   }
 
-  /** Calls everyone for whom there is room, in turn; a large request that must wait on does not hold up the small ones behind it. */
+  /**
+   * Calls, in order, each waiter whose request fits. A large request that does not fit yet does not block the small
+   * ones behind it.
+   */
   #serve (): void {
-    // What is called may give a buffer back: then all are looked at once more.
+    // A waiter's callback may release a buffer. In that case the loop runs once more.
     this.#again = true
     if (this.#serving) return
     this.#serving = true
@@ -86,7 +95,8 @@ export class FramePool {
       this.#again = false
       for (const [waiter, { wantedBytes }] of this.#waits) {
         if (!this.#hasCapacity(classBytesMin)) break
-        // Who is called in vain waits again, at the end of those that are looked at here.
+        // Only the overdue waiter can acquire now. Any other would rejoin the end of the queue, and this loop would not
+        // end.
         if (this.#isOverdue && waiter !== this.#first) break
         if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)
@@ -97,10 +107,10 @@ export class FramePool {
   }
 
   /**
-   * Tells `waiter`, who waits for nothing else here, once when so much can be acquired, unless it leaves before.
+   * Calls `waiter` once, when `wantedBytes` can be acquired, unless it leaves first. It must not be waiting already.
    *
-   * @param keptBytes  what it keeps of its request meanwhile
-   * @returns false: those who wait keep too much already, it must give its request up
+   * @param keptBytes  the bytes of its request that the waiter keeps meanwhile
+   * @returns false if the waiters already keep too many bytes, so that the request must be dropped
    */
   wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
     const isOversized = keptBytes > this.#bytesMax && this.#oversized === undefined
@@ -113,7 +123,7 @@ export class FramePool {
     return true
   }
 
-  /** `waiter` does not wait any more, if it did. Those behind it need not either, if it held them up. */
+  /** Removes `waiter` from the queue, if it is there, and serves the waiters that it was blocking. */
   leave (waiter: FrameWaiter): void {
     const heldUp = this.#isOverdue
     this.#remove(waiter)

@@ -5,11 +5,11 @@ import { formatAddress } from '../base/address.ts'
 export interface ListenOptions {
   readonly host: string
   readonly port: number
-  /** False where the platform cannot share a port: then only one thread listens. */
+  /** False if the platform cannot share a port, in which case only one thread listens. */
   readonly reusePort: boolean
-  /** Takes the raw handle of an accepted socket: nothing has been read from it. */
+  /** Receives the raw handle of an accepted socket, from which nothing has been read yet. */
   readonly accept: (handle: unknown, remote: string) => void
-  /** A connection could not be accepted, perhaps for want of file descriptors. The listener goes on. */
+  /** Called when an accept fails, for example for lack of file descriptors. The listener keeps running. */
   readonly onError: (error: Error) => void
 }
 
@@ -36,7 +36,7 @@ export class Listener {
       server.once('error', reject)
       server.listen({ host: options.host, port: options.port, reusePort: options.reusePort, backlog: 1024 }, () => {
         server.off('error', reject)
-        // Without anybody who hears of it an error would end the thread.
+        // Without a handler, an error event would end the thread.
         server.on('error', options.onError)
         resolve()
       })
@@ -45,18 +45,19 @@ export class Listener {
     return new Listener(server, address.port)
   }
 
-  /** Stops accepting. Connections that were accepted live on. */
+  /** Stops accepting. Accepted connections stay open. */
   close (): void {
     this.#server.close()
   }
 }
 
 /**
- * Makes sure that nobody else listens on the port, and resolves port 0, by binding it once without sharing:
- * two processes that share a port would silently split its connections.
+ * Checks that no other process listens on the port, and resolves port 0, by binding the port once without sharing. Two
+ * processes that share a port would silently split its connections.
  */
 export async function reservePort (host: string, port: number): Promise<number> {
-  // Without listening: clients that wait for the port are not let in before they are served. Older versions of Node and names of hosts need a listener.
+  // Bind without listening, so that clients that poll the port are not accepted before the broker can serve them. Older
+  // versions of Node, and host names, need a listener instead.
   if (canBind(host)) {
     const bound = new net.BoundSocket({ host, port })
     const address = bound.address()

@@ -1,8 +1,11 @@
-/** Log lines about what others do wrong, as often as they like: of each kind a line now and then, with how many were left out. */
+/**
+ * Logs warnings that clients or peers can trigger at any rate. It writes at most one line per kind and period, with the
+ * number of lines that were suppressed.
+ */
 import type { Logger } from '../base/logging/logger.ts'
 
 const periodMs = 10_000
-/** Kinds are few; of others (a peer that lies about its name) no more are told apart. */
+/** There are normally few kinds. The limit bounds the memory if a peer creates more, for example with false names. */
 const kindsMax = 256
 
 interface Kind {
@@ -18,7 +21,7 @@ export class RateLimitedLogger {
     this.#logger = logger
   }
 
-  /** @param kind  lines of one kind count together */
+  /** @param kind  lines of the same kind share one rate limit */
   warn (kind: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
     let known = this.#kinds.get(kind)
     if (known !== undefined && now - known.loggedAt < periodMs) {

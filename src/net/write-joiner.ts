@@ -1,7 +1,7 @@
 /**
- * Memory in which the short answers of a turn become one piece: a copy costs less than having the socket gather them. The
- * kernel nearly always takes a piece within the write, so all connections of a thread share one; a piece that it did not
- * take stays with its socket, and the next is made in new memory.
+ * A buffer that joins the short responses of a turn into one write, because a copy costs less than a vectored write.
+ * The kernel nearly always accepts the bytes within the write, so all connections of a thread share one buffer. If it
+ * does not, the socket keeps the buffer and the joiner allocates a new one.
  */
 export class WriteJoiner {
   readonly bytesMax: number
@@ -13,8 +13,8 @@ export class WriteJoiner {
   }
 
   /**
-   * Copies `parts`, at most `bytesMax` together, one behind the other.
-   * @returns a view that is valid until the next call, or for good after {@link keep}
+   * Concatenates `parts`, which must total at most `bytesMax`.
+   * @returns a view that is valid until the next call, or indefinitely after {@link keep}
    */
   join (parts: readonly Uint8Array[]): Buffer {
     let end = 0
@@ -25,7 +25,7 @@ export class WriteJoiner {
     return this.#memory.subarray(0, end)
   }
 
-  /** Leaves the memory of the last piece to whoever has it. */
+  /** Leaves the current buffer to the socket that still holds it, and allocates a new one. */
   keep (): void {
     this.#memory = Buffer.allocUnsafeSlow(this.bytesMax)
   }

@@ -1,4 +1,4 @@
-/** Log lines about partitions that lose their leader. They are collected, as thousands of partitions can lose it at once. */
+/** Logs partitions that lose their leader. The lines are aggregated, because thousands can lose it at once. */
 import type { Logger } from '../../base/logging/logger.ts'
 
 const namesMax = 10
@@ -12,12 +12,12 @@ export class LostLeaders {
     this.#logger = logger
   }
 
-  /** This broker no longer leads the partition. */
+  /** Records that this broker no longer leads the partition. */
   lost (partition: string): void {
     this.#lost.push(partition)
   }
 
-  /** Writes what was collected since the last call. */
+  /** Logs the partitions that were recorded since the last call. */
   writeLost (): void {
     if (this.#lost.length === 0) return
     const { length: count } = this.#lost
@@ -28,7 +28,7 @@ export class LostLeaders {
     this.#lost = []
   }
 
-  /** Writes how many partitions of this broker have no leader, if that has changed since the last call. */
+  /** Logs how many partitions of this broker have no leader, if that has changed since the last call. */
   writeLeaderless (count: number): void {
     if (count === this.#leaderless) return
     if (count > 0) this.#logger.warn({ count }, 'partitions of this broker have no leader')

@@ -1,9 +1,9 @@
-/** Says what retention deletes: a log line for each topic and look, whatever the number of its partitions, and counters. */
+/** Reports what retention deletes: counters, and one log line per topic and check, however many partitions it has. */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { Expired, OnExpired } from '../../log/retention.ts'
 
-/** Partitions look at about the same time: what they give up within this is one line. */
+/** Partitions check retention at about the same time. Their deletions within this time go into one line. */
 const gatherMs = 2000
 
 interface Report {
@@ -16,7 +16,7 @@ interface Report {
 }
 
 export interface RetentionReportOptions {
-  /** Calls back each so many milliseconds, until what it returns is called. */
+  /** Calls back every `periodMs`, until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
   readonly metrics: MetricRow
   readonly logger: Logger
@@ -26,7 +26,7 @@ export class RetentionReport {
   readonly #every: RetentionReportOptions['every']
   readonly #metrics: MetricRow
   readonly #logger: Logger
-  /** By topic. */
+  /** The deletions that are not logged yet, by topic. */
   readonly #reports = new Map<string, Report>()
 
   constructor (options: RetentionReportOptions) {

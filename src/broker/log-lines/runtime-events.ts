@@ -1,4 +1,4 @@
-/** Makes log lines and counters of what happens to actors and threads. */
+/** Turns the lifecycle events of actors and threads into log lines and counters. */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { OnRuntimeEvent } from '../../runtime/runtime-event.ts'

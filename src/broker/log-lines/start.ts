@@ -1,8 +1,8 @@
-/** What a broker writes into its log when it starts: with which program, where, and with which settings. */
+/** The fields of the broker's start line in the log: its version, addresses, data folder and settings. */
 import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../base/config/config.ts'
 import { formatAddress } from '../../base/address.ts'
 
-/** @param port  for clients: the one that was bound */
+/** @param port  the client port that was bound */
 export function startFields (version: string, config: BrokerConfig, port: number): Readonly<Record<string, unknown>> {
   return {
     version,
@@ -13,7 +13,10 @@ export function startFields (version: string, config: BrokerConfig, port: number
   }
 }
 
-/** Returns the settings that differ from their defaults, by the keys of the configuration file. Times are in milliseconds, sizes in bytes. */
+/**
+ * Returns the settings that differ from their defaults, by the keys of the configuration file. Times are in
+ * milliseconds, sizes in bytes.
+ */
 export function changedSettings (config: BrokerConfig): Record<string, unknown> {
   const defaults = brokerConfig()
   const changed = settingNames.filter(name => JSON.stringify(config[name]) !== JSON.stringify(defaults[name]))

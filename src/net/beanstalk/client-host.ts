@@ -1,4 +1,4 @@
-/** What the clients of a thread share. */
+/** The state and services that all beanstalkd clients of a thread share. */
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { FramePool } from '../frame-pool.ts'
 import type { Backlog } from './input.ts'
@@ -14,10 +14,10 @@ export interface ClientHost {
   readonly tubes: TubeReferences
   readonly metrics: MetricRow
   readonly jobBytesMax: number
-  /** The broker stops: it takes no jobs any more. */
+  /** Whether the broker is stopping and accepts no new jobs. */
   readonly isDraining: boolean
   /** Wall clock, milliseconds. */
   wallMs(): number
-  /** Of the whole process. */
+  /** Returns the statistics of the whole process. */
   stats(): ProcessStats
 }

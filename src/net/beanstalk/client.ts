@@ -1,8 +1,10 @@
 /**
- * What one client of the job queue is and wants: the tube it uses, those it watches, the jobs it has reserved, its commands that are not answered.
+ * The state of one beanstalkd client: the tube it uses, the tubes it watches, the jobs it has reserved and its commands
+ * in flight.
  *
- * beanstalkd handles one command of a client after the other. Here those are under way together that cannot tell the difference: puts, deletes of
- * jobs that the client has reserved, and a reserve behind such deletes. Any other waits for the answers before it.
+ * beanstalkd runs a client's commands one at a time. Here, commands run concurrently if the client cannot tell the
+ * difference: puts, deletes of jobs that the client has reserved, and a reserve that follows such deletes. Any other
+ * command waits for the responses to the commands before it.
  */
 import type { ClaimedJob, JobDone, JobsClaimed, JobState } from '../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -18,17 +20,17 @@ import type { ClientHost } from './client-host.ts'
 import { yamlTubes } from './stats.ts'
 import { writeResponse, yamlResponse } from './write-response.ts'
 
-/** Commands of one client that may be under way; above it the client's socket is not read. A power of two. */
+/** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64
-/** A client that waits longer for a job is put in line anew each time. */
+/** The longest wait of one claim. For a longer wait the claim is sent again, and goes to the end of the queue. */
 const claimMsMax = 300_000
 
-/** Each claim names all of them. */
+/** The most tubes that a client may watch. Each claim lists all of them. */
 const watchedMax = 1000
-/** In the answer to `list-tubes`. */
+/** The most tubes in the response to `list-tubes`. */
 const tubesMax = 1_000_000
 
-/** Kinds of commands, by what may be under way with them. */
+/** Command kinds, as bits. The kind decides which commands may be in flight together. */
 const put = 1
 const ownDelete = 2
 const other = 4
@@ -38,13 +40,13 @@ const watchedAtFirst: readonly string[] = [defaultTube]
 
 /** The connection of the client. */
 export interface ClientLine {
-  /** The body of a job follows, see {@link Client.takeBody}. */
+  /** Announces that a job body follows; see {@link Client.takeBody}. */
   expectBody(bytes: number): void
-  /** A body follows that is not wanted, see {@link Client.takeSkipped}. */
+  /** Announces a job body that must be discarded; see {@link Client.takeSkipped}. */
   skipBody(bytes: number): void
-  /** There are answers to send. */
+  /** Signals that there are responses to send. */
   dirty(): void
-  /** The client wants to leave. */
+  /** Signals that the client has sent `quit`. */
   quit(): void
 }
 
@@ -54,17 +56,17 @@ export class Client implements JobRequester {
   readonly #queue = new ResponseQueue(commandsMax)
   readonly #reservations = new Reservations()
   #used = defaultTube
-  /** Replaced, never changed: claims that are under way hold it. */
+  /** The array is replaced, never mutated, because claims in flight refer to it. */
   #watched = watchedAtFirst
-  /** Kinds of the commands that came since none was under way. */
+  /** The kinds of all commands that began since the last time no command was in flight. */
   #kinds = 0
-  /** Of the put whose body comes. */
+  /** The parameters of the put whose body is being received. */
   #priority = 0
   #delayMs = 0
   #ttrMs = 0
   #isProducer = false
   #isWorker = false
-  /** It does not wait for jobs any more: it sends nothing after what it has sent. */
+  /** False once the client has sent its last byte or left: its reserves then no longer wait for jobs. */
   #mayWait = true
   #isGone = false
   #isShutdown = false
@@ -81,12 +83,12 @@ export class Client implements JobRequester {
   get openCommands (): number {
     return this.#queue.count
   }
-  /** What has not been sent. */
+  /** The responses that have not been sent yet. */
   get text (): ResponseText {
     return this.#queue.text
   }
 
-  /** Waits for a job end now, and later ones do not begin. */
+  /** Ends the reserves that are waiting for a job, and keeps later reserves from waiting. */
   stopWaiting (): void {
     this.#mayWait = false
     this.#queue.eachOpen(({ name, token }) => {
@@ -95,8 +97,9 @@ export class Client implements JobRequester {
   }
 
   /**
-   * The client is gone: others may have its jobs. What is under way is done, and whatever it brings is given back.
-   * @param isShutdown  the broker stops, so the jobs get their attempts back
+   * Releases the jobs of a client that has disconnected. Its commands in flight still complete, and any job that they
+   * reserve is released too.
+   * @param isShutdown  whether the broker is stopping; the jobs then get their attempts back
    */
   leave (isShutdown = false): void {
     if (this.#isGone) return
@@ -118,7 +121,7 @@ export class Client implements JobRequester {
 
   // ---- commands
 
-  /** @returns false: the command must wait for the answers before it */
+  /** Starts a command. @returns false if the command must wait for the responses to earlier commands */
   takeLine (line: Line): boolean {
     if (line.hasZero) return this.#respondNow(responses.badFormat)
     const command = readCommand(line)
@@ -209,7 +212,7 @@ export class Client implements JobRequester {
     this.#respondNow(responses.jobTooBig)
   }
 
-  /** @param memory  of the pool, the client's from now on; the body is in front */
+  /** @param memory  a pool buffer that starts with the body; this object owns it from now on */
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
     const { pool, port, isDraining } = this.#host
     if (!isEnded || isDraining) {
@@ -256,7 +259,7 @@ export class Client implements JobRequester {
     return true
   }
 
-  /** @param seconds  negative: without end */
+  /** @param seconds  the timeout; negative for none */
   #reserve (command: Command, seconds: number): boolean {
     if (Number.isNaN(seconds)) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, ownDelete)) return false
@@ -271,7 +274,10 @@ export class Client implements JobRequester {
     return true
   }
 
-  /** The leader waits for a job; it is told to come back before that is too late for one that the client has. */
+  /**
+   * Sends a claim, for which the leader waits until a job is ready. The wait is limited so that it ends before one of
+   * the client's reservations is about to expire.
+   */
   #claim (part: number, { token, endsMs }: OpenCommand): void {
     const { port } = this.#host
     const waitMs = this.#mayWait ? Math.min(endsMs - port.now, this.#reservations.waitMs(port.now), claimMsMax) : 0
@@ -301,7 +307,7 @@ export class Client implements JobRequester {
     return true
   }
 
-  /** `release` and `bury`: only who has reserved the job may do that. */
+  /** Handles `release` and `bury`, which only the client that reserved the job may send. */
   #giveUp (command: Command, id: number, priority: number, delaySeconds: number): boolean {
     if (id === -1 || priority === -1 || delaySeconds === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
@@ -408,7 +414,7 @@ export class Client implements JobRequester {
     const index = this.#watched.indexOf(tube)
     if (index !== -1) {
       if (this.#watched.length === 1) return this.#respondNow(responses.notIgnored)
-      // The last one takes its place, as `list-tubes-watched` of beanstalkd shows.
+      // The last tube moves into the gap, so that `list-tubes-watched` shows the same order as in beanstalkd.
       const watched = this.#watched.with(index, this.#watched.at(-1)!)
       watched.pop()
       this.#watched = watched
@@ -438,9 +444,9 @@ export class Client implements JobRequester {
     this.#host.metrics.add(metrics.jobWorkers)
   }
 
-  // ---- their order
+  // ---- command order
 
-  /** Whether a command may begin now, beside commands of these kinds. */
+  /** Whether a command may begin now. `besides` holds the kinds that may be in flight together with it. */
   #mayBegin (besides: number): boolean {
     if (this.#queue.count === 0) this.#kinds = 0
     return (this.#kinds & ~besides) === 0
@@ -459,14 +465,14 @@ export class Client implements JobRequester {
     return part
   }
 
-  /** An answer that needs nobody else. */
+  /** Queues a response that needs no request to the leader. */
   #respondNow (response: Uint8Array): true {
     this.#queue.add(response)
     this.#connection.dirty()
     return true
   }
 
-  // ---- what the leader answers
+  // ---- replies from the leader
 
   onReply (part: number, reply: Reply | undefined): void {
     const open = this.#queue.at(part)
@@ -485,7 +491,7 @@ export class Client implements JobRequester {
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
     } else if (name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
-      // Its time was over. beanstalkd deletes it all the same if nobody has it now.
+      // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it.
       open.reservation = undefined
       this.#host.port.ask(this, part, {
         kind: 'finish-job',
@@ -518,7 +524,10 @@ export class Client implements JobRequester {
     else this.#claim(part, open)
   }
 
-  /** Nobody knows what became of the command: whatever it could have reserved is given back, what it could have ended is kept. */
+  /**
+   * Handles a command that failed or whose outcome is unknown: releases any job that the command may have reserved, and
+   * restores the reservation that it may have ended.
+   */
   #takeBack ({ name, token, reservation }: OpenCommand): void {
     if (isClaim(name)) this.#abandon([token], true)
     else if (reservation !== undefined && name !== 'touch') {
@@ -547,5 +556,5 @@ export class Client implements JobRequester {
 
 const isReserve = (name: Command['name']): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (name: Command['name']): boolean => isReserve(name) || name === 'reserve-job'
-/** Needs no answer; the question is asked again until there is one. */
+/** The requester for requests whose reply is not needed. Unlike a notice, such a request is retried. */
 const ignoreReply: JobRequester = { onReply: () => {} }

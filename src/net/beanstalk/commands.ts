@@ -1,11 +1,14 @@
-/** The commands of beanstalkd. A line has the first one with whose text it begins: so `reserved` is a malformed `reserve`, and `deletes 1` is unknown. */
+/**
+ * The commands of beanstalkd. A line matches the first command whose text is a prefix of the line, so `reserved` is a
+ * malformed `reserve`, and `deletes 1` is unknown.
+ */
 import { jobCommands, type JobCommand } from '../../base/metrics/metrics.ts'
 import type { Line } from './line.ts'
 
 export interface Command {
   readonly name: JobCommand | 'quit'
   readonly text: Uint8Array
-  /** Its place among the counted ones. */
+  /** The command's index in the `jobCommands` metric. */
   readonly index: number
 }
 
@@ -37,13 +40,13 @@ const texts: ReadonlyArray<readonly [text: string, name: Command['name']]> = [
   ['pause-tube', 'pause-tube']
 ]
 
-/** By the first byte, in the order above. */
+/** The commands indexed by their first byte, in the order of `texts`. */
 const commands: readonly Command[][] = Array.from({ length: 256 }, () => [])
 for (const [text, name] of texts) {
   commands[text.charCodeAt(0)]!.push({ name, text: Buffer.from(text), index: jobCommands.indexOf(name as JobCommand) })
 }
 
-/** Returns the command of a line, which then stands behind its text; undefined: there is no such command. */
+/** Returns the command of a line and advances the line past the command's text, or undefined if none matches. */
 export function readCommand (line: Line): Command | undefined {
   const candidates = commands[line.next]!
   for (let i = 0; i < candidates.length; i++) if (line.take(candidates[i]!.text)) return candidates[i]

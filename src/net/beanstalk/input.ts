@@ -1,47 +1,57 @@
 /**
- * Cuts what a client sends into command lines and the bodies of jobs, however it comes.
+ * Splits a client's byte stream into command lines and job bodies, wherever the reads happen to end.
  *
  * ```
  *  read -> | put 0 0 60 5 | hello | delete 7 | resu
- *            line           body    line       the begin of a line waits for its end, at most 224 bytes
+ *            line           body    line       a partial line, at most 224 bytes, waits for its end
  * ```
- * Lines are handled where they were read. A body is copied once, into memory of its own, because it may have to be sent to another leader
- * after the next read. When no memory is left for one, or its owner does not take a line yet, the input keeps what it has and waits.
+ * Lines are handled in the read buffer. A body is copied once, into a buffer of its own, because it may have to be
+ * resent to another leader after the next read. If there is no memory for a body, or the owner cannot accept a line
+ * yet, the input keeps the unhandled bytes and waits.
  */
 import { assert } from '../../base/assert.ts'
 import type { FramePool, FrameWaiter } from '../frame-pool.ts'
 
 const lineBytesMax = 224
-/** With more than this behind a command that must wait, nothing more is read. Until then it is noticed when the client leaves. */
+/**
+ * Reading stops when this many bytes are buffered behind a command that must wait. Below the limit, reading continues
+ * so that a disconnect is noticed.
+ */
 const keptBytesMax = 64 * 1024
-/** The carriage return and line feed behind a line and behind a body. */
+/** The length of the CRLF that ends a line or a body. */
 const endBytes = 2
-/** Less of a body than this is kept outside the pool, so a client that only announces a job holds up no other. */
+/** A partial body smaller than this stays outside the pool, so a client that only announces a job blocks no other. */
 const stubBytes = 4096
 
-/** A body that has begun holds memory that others wait for. It has a minute; by then and from then on so much of it must have come. */
+/**
+ * A partial body holds memory that other clients may be waiting for. After a grace period of a minute, the body must
+ * have arrived at the minimum average rate, counted from the end of that period.
+ */
 const bodyGraceMs = 60_000
 const bodyBytesPerSecondMin = 16 * 1024
 
 export interface InputOwner {
-  /** Whether one more command can have an answer. */
+  /** Whether the owner can accept one more command. */
   readonly hasCapacity: boolean
-  /** Handles the line `bytes[start..end)`, which is borrowed. @returns false: not now, offer it again after {@link Input.resume} */
+  /**
+   * Handles the line `bytes[start..end)`, which is borrowed.
+   * @returns false if the line must be offered again after {@link Input.resume}
+   */
   takeLine(bytes: Uint8Array, start: number, end: number): boolean
-  /** Gets the beginning of a line that is too long, before the rest is skipped. */
+  /** Receives the start of a line that is too long, before the rest is skipped. */
   checkLine(bytes: Uint8Array, start: number, end: number): void
   takeLongLine(): void
-  /** The body that was asked for has come. `memory`, which is the owner's from now on, goes back to the pool. */
+  /** Receives the expected body. The owner must return `memory` to the pool. */
   takeBody(memory: Uint8Array, size: number, isEnded: boolean): void
-  /** All that was to be read over has come. */
+  /** Called when the whole body of a {@link Input.skipBody} has been discarded. */
   takeSkipped(): void
-  /** Everything has been handled that had come: read on. */
+  /** Called when the input can accept more bytes, so that the owner resumes reading. */
   resume(): void
-  /** There is no memory for what must be kept. Nothing follows. */
+  /** Called when there is no memory for bytes that must be kept. No further calls follow. */
   starved(): void
 }
 
-/** What the clients of a thread have sent that must wait, bodies apart. */
+/** Limits the unhandled bytes that are buffered for all clients of a thread. Bodies in the pool do not count. */
 export class Backlog {
   readonly #bytesMax: number
   #bytes = 0
@@ -50,7 +60,7 @@ export class Backlog {
     this.#bytesMax = bytesMax
   }
 
-  /** @returns false: there is no room for so much more */
+  /** @returns false if the bytes would exceed the limit */
   add (bytes: number): boolean {
     if (this.#bytes + bytes > this.#bytesMax) return false
     this.#bytes += bytes
@@ -66,21 +76,21 @@ export class Input implements FrameWaiter {
   readonly #pool: FramePool
   readonly #backlog: Backlog
   readonly #owner: InputOwner
-  /** The begin of a line. */
+  /** The start of an incomplete line. */
   #line: Uint8Array | undefined
   #lineEnd = 0
-  /** The line is too long: it is read over. */
+  /** Whether the current line is too long and is being skipped. */
   #isLong = false
   #wasReturn = false
-  /** Of the body that comes, its end included; 0: none does. */
+  /** The size of the expected body, including its CRLF; 0 if no body is expected. */
   #bodyBytes = 0
   #body: Uint8Array | undefined
-  /** The beginning of a body that has no memory of the pool yet. */
+  /** The start of a body that has no pool buffer yet. */
   #stub: Uint8Array | undefined
   #bodyEnd = 0
   #bodyMs = -1
   #skipBytes = 0
-  /** `#kept[#keptStart..#keptEnd)` has come and not been handled. */
+  /** `#kept[#keptStart..#keptEnd)` has been received but not handled. */
   #kept: Uint8Array | undefined
   #keptStart = 0
   #keptEnd = 0
@@ -94,24 +104,24 @@ export class Input implements FrameWaiter {
     this.#owner = owner
   }
 
-  /** Nothing may be read meanwhile. */
+  /** Whether reading from the socket must pause. */
   get waits (): boolean {
     return this.#waitsForMemory || this.#keptEnd - this.#keptStart >= keptBytesMax
   }
 
-  /** Something has come that is not handled. */
+  /** Whether some received bytes have not been handled yet. */
   get isBehind (): boolean {
     return this.#kept !== undefined || this.#waitsForMemory
   }
 
-  /** From a line on: `bytes` of a body and its end follow, which {@link InputOwner.takeBody} gets. */
+  /** Called while a line is handled: a body of `bytes` and a CRLF follow, for {@link InputOwner.takeBody}. */
   expectBody (bytes: number): void {
     this.#bodyBytes = bytes + endBytes
     this.#bodyEnd = 0
     this.#bodyMs = -1
   }
 
-  /** From a line on: the body that follows is not wanted. */
+  /** Called while a line is handled: the body that follows must be discarded. */
   skipBody (bytes: number): void {
     this.#skipBytes = bytes + endBytes
   }
@@ -123,7 +133,7 @@ export class Input implements FrameWaiter {
     if (end < chunk.length && !this.#isClosed) this.#keep(chunk, end)
   }
 
-  /** The owner has room again, or takes lines that it did not take. */
+  /** Handles the buffered bytes. The owner calls this when it can accept commands again. */
   resume (): void {
     if (this.#isConsuming || this.#waitsForMemory || this.#isClosed) return
     const kept = this.#kept
@@ -135,14 +145,17 @@ export class Input implements FrameWaiter {
     if (!this.waits) this.#owner.resume()
   }
 
-  /** Whether the body that has begun comes so slowly that its client may only want to hold memory. @param elapsedMs  since the last call */
+  /**
+   * Whether the current body arrives so slowly that the client may only be trying to hold memory.
+   * @param elapsedMs  the time since the last call
+   */
   isBodyLate (elapsedMs: number): boolean {
     if (this.#bodyBytes === 0 || this.waits) return false
     this.#bodyMs = this.#bodyMs === -1 ? 0 : this.#bodyMs + elapsedMs
     return this.#bodyEnd < (this.#bodyMs - bodyGraceMs) / 1000 * bodyBytesPerSecondMin
   }
 
-  /** Gives all memory up: nothing more comes. */
+  /** Releases all memory. Later input is ignored. */
   close (): void {
     this.#isClosed = true
     this.#pool.leave(this)
@@ -168,7 +181,7 @@ export class Input implements FrameWaiter {
     }
   }
 
-  /** Keeps `chunk` from `start` on: the copy that a client costs who sends more before its answers have come. */
+  /** Buffers `chunk` from `start` on. Only a client that sends ahead of its responses causes this copy. */
   #keep (chunk: Uint8Array, start: number): void {
     const size = chunk.length - start
     if (!this.#backlog.add(size)) {
@@ -186,7 +199,7 @@ export class Input implements FrameWaiter {
     this.#keptEnd = this.#keptStart + before + size
   }
 
-  /** What was kept has been handled up to `next`. */
+  /** Drops the buffered bytes before `next`, which have been handled. */
   #dropKept (next: number): void {
     this.#backlog.remove(next - this.#keptStart)
     this.#keptStart = next
@@ -195,7 +208,7 @@ export class Input implements FrameWaiter {
     this.#keptStart = this.#keptEnd = 0
   }
 
-  /** Handles what is in `bytes[at..end)`. @returns where it must wait, or `end` */
+  /** Handles `bytes[at..end)`. @returns the position at which the input must wait, or `end` */
   #consume (bytes: Uint8Array, at: number, end: number): number {
     this.#isConsuming = true
     while (at < end && !this.#waitsForMemory && !this.#isClosed && this.#owner.hasCapacity) {
@@ -227,7 +240,7 @@ export class Input implements FrameWaiter {
     return end
   }
 
-  /** A line goes on that began in an earlier read. */
+  /** Continues a line that began in an earlier read. */
   #joinLine (bytes: Uint8Array, at: number, end: number): number {
     const line = this.#line!
     const begun = this.#lineEnd
@@ -285,7 +298,7 @@ export class Input implements FrameWaiter {
   }
 }
 
-/** Returns where the line ends that begins in `bytes[start..end)`, or -1. */
+/** Returns the position of the first CRLF in `bytes[start..end)`, or -1. */
 function endOfLine (bytes: Uint8Array, start: number, end: number): number {
   for (let i = start + 1; i < end; i++) if (bytes[i] === 10 && bytes[i - 1] === 13) return i - 1
   return -1

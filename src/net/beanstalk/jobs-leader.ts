@@ -1,11 +1,11 @@
 /**
- * Sends the requests of beanstalkd clients to the leader of the jobs. That is the leader of partition 0 of an internal
- * topic, which the first request creates. A leader on another broker is reached through the links of this thread; the
- * topic exists only in clusters whose brokers all understand that.
+ * Sends the requests of beanstalkd clients to the leader of the job queue. That is the leader of partition 0 of an
+ * internal topic, which the first request creates. A leader on another broker is reached through this thread's peer
+ * links; the topic exists only in clusters whose brokers all support that.
  *
- * A request is retried for a while if a former leader rejects it or if it is not delivered: a change of leaders is over
- * within that time. Its token makes the retry idempotent. Puts and kicks have no token, so they are retried only if
- * they were certainly not taken.
+ * If a former leader rejects a request, or the request is not delivered, it is retried for long enough to cover a
+ * leader change. The request's token makes the retry idempotent. Puts and kicks have no token, so they are retried only
+ * if they were certainly not applied.
  *
  * A leader that loses power rejects nothing. Its requests count as undelivered soon after another broker leads.
  */
@@ -25,15 +25,18 @@ import type { TellPartition } from '../../replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
 
 const makeTopicMs = 5000
-/** Between two attempts to have it made. */
+/** The pause between two attempts to create the topic. */
 const makeTopicPauseMs = 1000
-/** A leader that is to answer does so at once, or as soon as its disk has written; one that does not within this is gone. */
+/** A leader replies at once or after one disk write, so one that takes longer than this is considered gone. */
 const responseMsMax = 30_000
 const pauseMs = 50
 const heldMs = 1000
-/** From the first refusal on. */
+/** How long a request is retried, counted from its first rejection. */
 const againMsMax = 10_000
-/** How often the term is checked while another broker has requests. A leader that hands over responds within it. */
+/**
+ * How often the term is checked while requests are in flight to another broker. A leader that hands over responds
+ * within this time.
+ */
 const watchMs = 250
 
 export class JobsLeader implements JobsPort, TimeWaiter {
@@ -41,16 +44,16 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   readonly #gateway: Gateway
   readonly #logger: Logger
   #token: number
-  /** Of the leader that knows {@link #tubes}. */
+  /** The term of the last known leader, which has been sent {@link #tubes}. */
   #term = 0
   #tubes: UseTubes | undefined
-  /** Not before that is the topic wanted again. */
+  /** The earliest time for the next attempt to create the topic. */
   #makeTopicAtMs = -Infinity
-  /** Why the topic could not be made, as the log says already. */
+  /** Why the last attempt to create the topic failed. It is kept so that the same reason is not logged again. */
   #problem: string | null = null
-  /** Refused ones and those that came behind them, to be asked in this order. */
+  /** The rejected requests and those that arrived after them, in the order in which they will be sent. */
   #waiting: JobAttempt[] = []
-  /** Requests that another broker has, by their correlation. */
+  /** The requests in flight to another broker, by correlation. */
   readonly #remote = new NumberMap<JobAttempt>()
   readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
   #isWatching = false
@@ -62,7 +65,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   constructor (gateway: Gateway, random: RandomSource, logger: Logger) {
     this.#gateway = gateway
     this.#logger = logger
-    // Among so many numbers no two runs of brokers meet.
+    // Random ids make collisions across restarts negligible.
     this.self = random.uint32() as ActorId
     this.#token = uint53(random)
   }
@@ -97,7 +100,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     if (leader !== undefined) this.#tellTo(leader, notice)
   }
 
-  /** Sends the request to the current leader. @returns false: there is none */
+  /** Sends the request to the current leader. @returns false if there is no leader */
   sendToLeader (attempt: JobAttempt, request: JobRequestBody, responseMs: number): boolean {
     const leader = this.#findLeader()
     if (leader === undefined) return false
@@ -112,7 +115,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     return true
   }
 
-  /** The attempt has its response, or will get none. */
+  /** Stops tracking an attempt that has its response or will get none. */
   settled (attempt: JobAttempt): void {
     if (attempt.correlation !== 0) this.#remote.delete(attempt.correlation)
     attempt.term = attempt.correlation = 0
@@ -140,7 +143,10 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     this.#keepWatching()
   }
 
-  /** Returns whom to ask, who then knows the tubes of this edge. Undefined: nobody leads now, or the topic is not there. */
+  /**
+   * Returns the current leader, after sending this thread's tubes to it if it is new. Returns undefined if there is no
+   * leader or the topic does not exist.
+   */
   #findLeader (): Leader | undefined {
     const { metadata } = this.#gateway
     const topic = metadata.byName(jobsTopic.name)
@@ -170,7 +176,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     for (const attempt of waiting) attempt.send()
   }
 
-  /** Has the topic made, if it is not there. */
+  /** Asks the controller to create the topic, unless it exists. */
   makeTopic (): void {
     const { metadata, controller, now } = this.#gateway
     if (now < this.#makeTopicAtMs || metadata.byName(jobsTopic.name) !== undefined) return
@@ -187,30 +193,30 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 }
 
-/** Nothing was done, and another leader may do it, or this one in a moment. */
+/** Errors after which nothing was applied, so the request can be retried on the same or another leader. */
 const retriableCodes: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.THROTTLING_QUOTA_EXCEEDED
 ])
 
-/** One request until it has its response. */
+/** One request with its retries, until it has a response. */
 class JobAttempt implements Requester {
-  /** Gives the order in which attempts are repeated. */
+  /** The sequence number, which orders the retries. */
   number = 0
-  /** The term of the leader that has the request; 0: it is not in flight. */
+  /** The term of the leader that has the request; 0 if the request is not in flight. */
   term = 0
-  /** 0 unless it is in flight to another broker. */
+  /** 0 unless the request is in flight to another broker. */
   correlation = 0
   readonly #jobs: JobsLeader
   readonly #requester: JobRequester
   readonly #part: number
   readonly #request: JobRequestBody
-  /** Until then the leader may wait. */
+  /** The time until which the leader may wait for a job. */
   readonly #waitEndMs: number
-  /** When it is given up; 0: nobody has refused it. */
+  /** The time at which retries stop; 0 until the first retry. */
   #endMs = 0
-  /** When it was given to a leader last. */
+  /** The time of the last send. */
   #sentMs = 0
 
   constructor (jobs: JobsLeader, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number) {
@@ -246,7 +252,7 @@ class JobAttempt implements Requester {
 
   #retry (): void {
     const { now } = this.#jobs
-    // A leader that had it for a while was there: this is another change of leaders.
+    // If a leader held the request for a while, this is a new leader change, which gets the full retry period.
     if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + againMsMax
     if (now < this.#endMs) this.#jobs.retry(this)
     else this.#requester.onReply(this.#part, undefined)

@@ -1,18 +1,18 @@
-/** What the clients' sessions need of the broker around them. */
+/** The interface through which beanstalkd sessions use the rest of the broker. */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { JobMessage, JobRequest } from '../../actors/jobs/messages.ts'
 import type { RequestBody, Reply } from '../../runtime/actor.ts'
 import type { Flushable } from '../gateway/gateway.ts'
 
 export type JobRequestBody = RequestBody<JobRequest>
-/** What is told and not answered. */
+/** A message to the leader that has no reply. */
 export type JobNotice = Exclude<JobMessage, JobRequest>
 
-/** Whoever asked. */
+/** The receiver of the reply to a request. */
 export interface JobRequester {
   /**
-   * @param part   the number that the asker gave its question
-   * @param reply  borrowed, bytes inside too; undefined: nobody who leads has answered, and nothing is known of what was asked for
+   * @param part   the number that the requester gave the request
+   * @param reply  borrowed, including its bytes; undefined if no leader replied, so that the outcome is unknown
    */
   onReply(part: number, reply: Reply | undefined): void
 }
@@ -20,17 +20,17 @@ export interface JobRequester {
 export interface JobsPort {
   /** Monotonic milliseconds. */
   readonly now: number
-  /** Another one in each life of this edge. */
+  /** Identifies this sender to the leader. Each incarnation of the network actor has a different id. */
   readonly self: ActorId
   /**
-   * Asks the leader of the jobs, whoever that is by then. The answer may come before this returns. What the question holds must stay as it is until
-   * there is one.
-   * @param waitMs  how long the leader itself may wait before it answers
+   * Sends a request to the current leader of the job queue. The reply may come before this returns. The request's
+   * contents must not change until the reply has come.
+   * @param waitMs  how long the leader may wait before it replies
    */
   ask(requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void
-  /** Tells the leader, if there is one. The last `use-tubes` is told to later ones too, before they are asked anything. */
+  /** Sends a notice to the leader, if there is one. Later leaders get the last `use-tubes` before any request. */
   tell(notice: JobNotice): void
-  /** Returns a token that nobody has used. */
+  /** Returns an unused token. */
   nextToken(): number
   /** As {@link Gateway.flushAtTurnEnd}. */
   flushAtTurnEnd(session: Flushable): void

@@ -1,8 +1,9 @@
 /**
- * The clients of one thread that speak beanstalkd's protocol.
+ * Serves the beanstalkd clients of one thread.
  *
  * ```
- *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask ... onReply -> ResponseQueue (order) -> flush at turn end
+ *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask
+ *     ... onReply -> ResponseQueue (order) -> flush at turn end
  * ```
  */
 import type { Logger } from '../../base/logging/logger.ts'
@@ -20,23 +21,25 @@ import { Session, type SessionHost } from './session.ts'
 import type { ProcessStats } from './stats.ts'
 import { TubeReferences } from './tube-references.ts'
 
-/** One read of any connection goes here: room for a job of the usual largest size and its command. */
+/**
+ * The size of the read buffer that all connections share. It fits a job of the default maximum size and its command.
+ */
 const sharedReadBytes = 68 * 1024
 /**
- * What clients have sent that must wait, in bodies' memory: each that finds none for its body keeps one read, and the connections of those beyond
- * that are closed.
+ * The limit of the backlog, as a multiple of the memory for bodies. Each client that gets no memory for its body keeps
+ * one read in the backlog. Clients that do not fit into the backlog are disconnected.
  */
 const backlogShare = 4
-/** The last two that are counted are younger than beanstalkd's statistics. */
+/** `stats` omits the last two counted commands, because beanstalkd's own statistics lack them. */
 const shownCommands = jobCommands.length - 2
 
 export interface JobsServerOptions extends ConnectionCapacity {
-  /** Largest body of a job. */
+  /** The maximum size of a job body. */
   readonly jobBytesMax: number
-  /** For bodies that come or are on their way. */
+  /** The memory for job bodies that are being received or are in flight to the leader. */
   readonly memoryBytes: number
   readonly process: Pick<ProcessStats, 'id' | 'host'>
-  /** Of the process. */
+  /** Returns the uptime of the process. */
   uptimeSeconds(): number
   wallMs(): number
   /** Returns the sum of a metric over all threads. */
@@ -55,7 +58,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
-  /** Each flush hands over one piece: there is nothing to join. */
+  /** Each flush writes a single buffer, so the joiner needs no memory. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Set<Session>()
   #next = 1
@@ -75,7 +78,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#sockets = parts.sockets
   }
 
-  /** Takes a socket that was accepted. */
+  /** Starts a session on an accepted socket. */
   accept (handle: unknown, remote: string): void {
     const rejection = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
     const session = new Session(this, owner => new Connection({
@@ -106,25 +109,31 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.tubes.maybeTell()
   }
 
-  /** To be called every few seconds. */
+  /** Closes slow connections and resends the tube references. Must be called every few seconds. */
   sweep (elapsedMs: number): void {
     for (const session of this.#sessions) session.sweep(elapsedMs)
     if (this.#sessions.size > 0) this.tubes.resend()
   }
 
-  /** Commands that are not answered, waits for a job apart. */
+  /** The number of commands in flight, without the reserves that wait for a job. */
   get openCommands (): number {
     let count = -this.metrics.at(metrics.jobWaits)
     for (const session of this.#sessions) count += session.openCommands
     return count
   }
 
-  /** The broker stops and takes no further jobs. Who waits for one waits on: told anything, a worker would only ask again. */
+  /**
+   * Stops accepting jobs, because the broker is stopping. Reserves keep waiting: after any response, a worker would
+   * only send another reserve.
+   */
   quiesce (): void {
     this.isDraining = true
   }
 
-  /** Closes all connections behind their answers; the clients' jobs are given back. @returns whether there were any connections */
+  /**
+   * Closes all connections after their queued responses, and releases the clients' jobs.
+   * @returns whether there were any connections
+   */
   end (): boolean {
     const { size } = this.#sessions
     for (const session of this.#sessions) session.end(stopReason)

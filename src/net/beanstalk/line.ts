@@ -1,6 +1,6 @@
 /**
- * A command line, read from left to right with beanstalkd's rules. Numbers are made of its bytes, without a string. Behind the line stands
- * its carriage return, so no loop here looks for the end.
+ * Parses a command line from left to right by beanstalkd's rules. Numbers are read directly from the bytes, without a
+ * string. The line's carriage return acts as a sentinel, so the loops need no bounds checks.
  */
 const space = 32
 const zero = 48
@@ -17,7 +17,7 @@ export class Line {
   #at = 0
   #end = 0
 
-  /** Reads `bytes[start..end)`, behind which a carriage return must follow. */
+  /** Starts parsing `bytes[start..end)`, which must be followed by a carriage return. */
   reset (bytes: Uint8Array, start: number, end: number): this {
     this.#bytes = bytes
     this.#at = start
@@ -29,7 +29,7 @@ export class Line {
     return this.#at === this.#end
   }
 
-  /** The next byte; behind the last one a carriage return. */
+  /** The next byte, or the carriage return at the end of the line. */
   get next (): number {
     return this.#bytes[this.#at]!
   }
@@ -39,7 +39,7 @@ export class Line {
     return false
   }
 
-  /** Goes behind `word` if the line goes on with it. */
+  /** Advances past `word` if the line continues with it. */
   take (word: Uint8Array): boolean {
     const bytes = this.#bytes
     const at = this.#at
@@ -48,13 +48,16 @@ export class Line {
     return true
   }
 
-  /** Returns the next number; -1: there is none, or a larger one. */
+  /** Returns the next number, or -1 if there is none or it exceeds a uint32. */
   uint32 (): number {
     const value = this.#number()
     return value > uint32Max ? -1 : value
   }
 
-  /** Returns the number of a job, which ends the line. 0: no job has it; -1: it is no uint64, or not the end. */
+  /**
+   * Returns the job id that ends the line. Returns 0 for an id too large for any job to have, and -1 if the text is not
+   * a uint64 or does not end the line.
+   */
   lastId (): number {
     const id = this.id()
     return this.isOver ? id : -1
@@ -75,8 +78,8 @@ export class Line {
   }
 
   /**
-   * Returns what C's `strtol` (63 bits) or `strtoul` (64) and an assignment to an int give: the lowest 32 bits, signed. Whatever follows the number
-   * does not matter. NaN: it does not fit into 64 bits; undefined: there is none.
+   * Returns the result of C's `strtol` (63 bits) or `strtoul` (64 bits) assigned to an int: the lowest 32 bits, signed.
+   * Text after the number is ignored. Returns NaN if the number overflows, and undefined if there is no number.
    */
   looseInteger (bits: 63 | 64): number | undefined {
     const bytes = this.#bytes
@@ -93,13 +96,13 @@ export class Line {
     return Number(BigInt.asIntN(32, isNegative ? -exact : exact))
   }
 
-  /** Returns the rest of the line, if that is a tube's name. */
+  /** Returns the rest of the line if it is a valid tube name. */
   lastTube (): string | undefined {
     const name = this.tube()
     return this.isOver ? name : undefined
   }
 
-  /** Returns the tube's name with which the line goes on. */
+  /** Returns the tube name at the current position, or undefined if there is no valid one. */
   tube (): string | undefined {
     const start = this.#at
     while (isNameByte[this.#bytes[this.#at]!] === 1) this.#at++
@@ -111,7 +114,7 @@ export class Line {
     while (this.#bytes[this.#at] === space) this.#at++
   }
 
-  /** Beyond 2^53 the result is not exact. */
+  /** Returns the next number, or -1 if there is none. Above 2^53 the result is not exact. */
   #number (): number {
     this.skipSpaces()
     const bytes = this.#bytes

@@ -1,10 +1,11 @@
 /**
- * The jobs that a client has reserved, each with the token that ends the reservation. The leader decides whether one still holds: a reservation
- * whose time is over by this clock is kept for a while, because a new leader gives each job its whole time again.
+ * The jobs that a client has reserved, each with the token that ends the reservation. Only the leader decides whether a
+ * reservation still holds. One that has expired by the local clock is kept for a while, because a new leader gives each
+ * job its full time to run (TTR) again.
  */
 import { NumberMap } from '../../base/collections/number-map.ts'
 
-/** During the last second of a job's time its worker is not made to wait for another one. */
+/** During the last second of a job's TTR, its worker gets `DEADLINE_SOON` instead of waiting for another job. */
 const marginMs = 1000
 const overdueMsMax = 60_000
 const sweepSizeMin = 64
@@ -18,7 +19,7 @@ export interface Reservation {
 
 export class Reservations {
   readonly #byId = new NumberMap<Reservation>()
-  /** No reservation that has not ended ends before it. */
+  /** A lower bound for the end of all unexpired reservations. */
   #soonestMs = Infinity
   #sweepSize = sweepSizeMin
 
@@ -40,7 +41,7 @@ export class Reservations {
     this.#byId.delete(id)
   }
 
-  /** Nobody knows whether the reservation that was removed has ended. */
+  /** Puts back a removed reservation when it is unknown whether the leader ended it. */
   restore (reservation: Reservation): void {
     this.#byId.set(reservation.id, reservation)
     this.#soonestMs = Math.min(this.#soonestMs, reservation.endsMs)
@@ -50,10 +51,10 @@ export class Reservations {
     return this.#byId.values().map(({ token }) => token)
   }
 
-  /** How long the client can wait for another job before one that it has needs its attention; 0 or less: not at all. */
+  /** Returns how long the client can wait for another job before a reservation nears its end; 0 or less for no wait. */
   waitMs (now: number): number {
     if (this.#byId.size === 0) this.#soonestMs = Infinity
-    // Most often the bound is far enough away.
+    // The lower bound is usually far enough away, so it is recomputed only when it is near.
     else if (this.#soonestMs - marginMs <= now) {
       this.#soonestMs = Infinity
       for (const { endsMs } of this.#byId.values()) {

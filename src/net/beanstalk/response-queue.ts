@@ -1,23 +1,23 @@
-/** The commands of one client that are not answered, in their order. Answers may come in another one; they leave in this. */
+/** The commands in flight of one client. Responses may complete in any order, but are sent in command order. */
 import type { Command } from './commands.ts'
 import { ResponseText } from './response-text.ts'
 import type { Reservation } from './reservations.ts'
 
-/** What is known of a command that the leader was asked for. Each of these is used again and again. */
+/** The state of a command that was sent to the leader. The objects are reused. */
 export class OpenCommand {
   name: Command['name'] = 'put'
   id = 0
   token = 0
   reservation: Reservation | undefined
-  /** The body of a put, in memory of the pool. */
+  /** The body of a put, in a pool buffer. */
   memory: Uint8Array | undefined
-  /** Until then a reserve waits. */
+  /** The time until which a reserve waits. */
   endsMs = 0
-  /** Came before its turn. */
+  /** The response, if it completed before the responses to earlier commands. */
   response: Uint8Array | undefined
 }
 
-/** Answers that come before their turn are written here first. */
+/** A scratch buffer for responses that complete out of order. */
 const aside = new ResponseText()
 
 export class ResponseQueue {
@@ -40,9 +40,9 @@ export class ResponseQueue {
     return this.#count === this.#countMax
   }
 
-  /** Adds a command. @returns its part, by which its answer finds it */
+  /** Adds a command. @returns the command's `part`, the index by which its reply finds it */
   open (): number {
-    // A client that sends one command at a time needs one object.
+    // Starting over at index 0 lets a client that sends one command at a time reuse a single object.
     if (this.#count === 0) this.#first = 0
     const part = (this.#first + this.#count++) & (this.#countMax - 1)
     this.#commands[part] ??= new OpenCommand()
@@ -53,13 +53,13 @@ export class ResponseQueue {
     return this.#commands[part]!
   }
 
-  /** Adds an answer that is known at once. */
+  /** Adds a command whose response is already known. */
   add (response: Uint8Array): void {
     if (this.#count === 0) this.text.bytes(response)
     else this.at(this.open()).response = response
   }
 
-  /** Returns where to write the answer of a command. {@link close} must follow at once. */
+  /** Returns the buffer to write a command's response into. {@link close} must follow at once. */
   write (part: number): ResponseText {
     return part === this.#first ? this.text : aside
   }
@@ -76,7 +76,7 @@ export class ResponseQueue {
     }
   }
 
-  /** Calls back for each command that has no answer. */
+  /** Calls back for each command that has no response yet. */
   eachOpen (callback: (command: OpenCommand) => void): void {
     for (let i = 0; i < this.#count; i++) {
       const command = this.at((this.#first + i) & (this.#countMax - 1))

@@ -1,8 +1,8 @@
-/** The answers of one client that have not left: text and bodies, one behind the other in one piece of memory. */
+/** The unsent responses of one client: text and job bodies, back to back in one buffer. */
 
 const line = (text: string): Uint8Array => Buffer.from(`${text}\r\n`)
 
-/** Answers that are always the same. */
+/** The responses without parameters. */
 export const responses = {
   badFormat: line('BAD_FORMAT'),
   buried: line('BURIED'),
@@ -23,7 +23,7 @@ export const responses = {
   unknownCommand: line('UNKNOWN_COMMAND')
 } as const
 
-/** The first words of those with numbers. */
+/** The first words of the responses that contain numbers. */
 export const words = {
   found: Buffer.from('FOUND '),
   inserted: Buffer.from('INSERTED '),
@@ -32,7 +32,7 @@ export const words = {
 } as const
 
 const bytesMin = 256
-/** A client that got large answers does not keep the memory for them. */
+/** A buffer larger than this is dropped after the write, so that large responses do not pin memory. */
 const keptBytesMax = 4096
 const nothing = Buffer.alloc(0)
 
@@ -51,7 +51,7 @@ export class ResponseText {
     return this
   }
 
-  /** @param value  a whole number, not negative */
+  /** @param value  a non-negative integer */
   number (value: number): this {
     this.#reserve(20)
     let rest = value
@@ -83,19 +83,22 @@ export class ResponseText {
     return this
   }
 
-  /** `<word> <id> <bytes>` and the body of a job. */
+  /** Writes `<word> <id> <bytes>` and the body of a job. */
   job (word: Uint8Array, id: number, body: Uint8Array): this {
     return this.bytes(word).number(id).space().number(body.length).end().bytes(body).end()
   }
 
-  /** Returns all of it, valid until the next call; what follows begins anew. */
+  /** Returns the contents and empties the buffer. The result is valid until the next write. */
   take (): Buffer {
     const taken = this.#bytes.subarray(0, this.#end)
     this.#end = 0
     return taken
   }
 
-  /** What was taken has left: its memory holds the next answers, unless it is large. */
+  /**
+   * Called after the result of {@link take} was written to the socket. The buffer is reused, unless the socket still
+   * holds it or it is large.
+   */
   taken (hasLeft: boolean): void {
     if (!hasLeft || this.#bytes.length > keptBytesMax) this.#bytes = nothing
   }

@@ -1,11 +1,14 @@
-/** The connection of one client of the job queue: brings what it sends to the client's commands, and the answers of a turn back in one piece. */
+/**
+ * The connection of one beanstalkd client. It passes the input to the {@link Client}, and sends the responses of each
+ * turn in one write.
+ */
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
 import { Client, type ClientLine } from './client.ts'
 import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
 import type { ClientHost } from './client-host.ts'
 
-/** Answers that wait for the end of the turn; above it no further command begins. */
+/** No further command begins while this many response bytes wait for the end of the turn. */
 const textBytesMax = 1024 * 1024
 
 export interface SessionHost extends ClientHost {
@@ -19,14 +22,14 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   readonly #input: Input
   readonly #line = new Line()
   #isDirty = false
-  /** Pieces that the client has not taken. */
+  /** The number of writes that the kernel has not accepted yet. */
   #unsent = 0
-  /** The client sends nothing more: the connection ends behind its last answer. */
+  /** Whether the client has finished sending. The connection then ends after the last response. */
   #hasEnded = false
-  /** Nothing that the client sends is looked at any more. */
+  /** Whether further input from the client is ignored. */
   #isOver = false
 
-  /** @param open  makes the connection that this session owns */
+  /** @param open  creates the connection that this session owns */
   constructor (host: SessionHost, open: (session: Session) => Connection) {
     this.#host = host
     this.#client = new Client(host, this)
@@ -39,8 +42,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   /**
-   * Gives back what the client has, and ends the connection behind the answers that there are.
-   * @param reason  for the log; '' if the client itself has ended
+   * Releases the client's jobs, and ends the connection after the responses that are ready.
+   * @param reason  the reason for the log; '' if the client ended the session
    */
   end (reason: string): void {
     this.#isOver = true
@@ -50,12 +53,12 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.connection.end(reason)
   }
 
-  /** Closes the connection if the body of a job comes too slowly. @param elapsedMs  since the last call */
+  /** Closes the connection if a job body arrives too slowly. @param elapsedMs  the time since the last call */
   sweep (elapsedMs: number): void {
     if (this.#input.isBodyLate(elapsedMs)) this.connection.destroy('the body of its job came too slowly')
   }
 
-  // ---- what comes in
+  // ---- input
 
   receive (chunk: Uint8Array): void {
     this.#input.take(chunk)
@@ -102,7 +105,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.connection.destroy('no memory left for what it sends: too many clients send a lot at once')
   }
 
-  /** The client may still wait for answers. */
+  /** Called when the client has closed its side. The client may still be waiting for responses. */
   ended (): void {
     this.#hasEnded = true
     this.#client.stopWaiting()
@@ -116,7 +119,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#host.closed(this)
   }
 
-  // ---- what goes out
+  // ---- output
 
   expectBody (bytes: number): void {
     this.#input.expectBody(bytes)
@@ -137,7 +140,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#host.port.flushAtTurnEnd(this)
   }
 
-  /** Sends the answers of this turn. */
+  /** Sends the responses of this turn. */
   flush (): void {
     this.#isDirty = false
     const { text } = this.#client
@@ -150,19 +153,19 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     if (this.#hasEnded && this.#client.openCommands === 0 && !this.#input.isBehind && text.size === 0) this.end('')
   }
 
-  /** The client has taken a piece. */
+  /** Called when the kernel has accepted a write. */
   release (): void {
     this.#unsent--
     this.#resume()
   }
 
-  /** Answers have made room, for what the client has sent already too. */
+  /** Handles buffered input, now that sent responses have freed capacity. */
   #resume (): void {
     if (this.#input.isBehind) this.#input.resume()
   }
 }
 
-/** The beginning of a request line, or of the header that every HTTP client sends. */
+/** Matches the start of an HTTP request line, or of the `Host` header that every HTTP client sends. */
 const httpLine = /^(?:[A-Z]+ (?:\/|\S+ HTTP\/\d)|[Hh][Oo][Ss][Tt]:)/
 
 function isHttp (bytes: Uint8Array, start: number, end: number): boolean {

@@ -1,4 +1,4 @@
-/** The YAML texts of beanstalkd's statistics: their keys, and the order of these, are part of the protocol. */
+/** The YAML texts of beanstalkd's statistics. The keys and their order are part of the protocol. */
 import type { SeenJob, TubeCounts } from '../../actors/jobs/messages.ts'
 
 const seconds = (ms: number): number => Math.floor(ms / 1000)
@@ -9,13 +9,16 @@ function yaml (values: Readonly<Record<string, string | number>>): string {
   return text
 }
 
-/** Kafka's protocol allows any text as the name of a tube. One that beanstalkd does not know is quoted, or it could be read as several lines. */
+/**
+ * Clients of the Kafka port may use any text as a tube name. A name that beanstalkd would not allow is quoted, because
+ * it could otherwise be read as several lines.
+ */
 const yamlName = (tube: string): string => /^[\w+/;.$()][\w+/;.$()-]*$/.test(tube) ? tube : JSON.stringify(tube)
 
 export const yamlTubes = (tubes: readonly string[]): string =>
   '---\n' + tubes.map(tube => `- ${yamlName(tube)}\n`).join('')
 
-/** @param wallMs  present date */
+/** @param wallMs  the current wall-clock time */
 export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
   id: job.id,
   tube: yamlName(job.tube),
@@ -50,9 +53,9 @@ export const tubeStats = (tube: TubeCounts): string => yaml({
   'pause-time-left': seconds(tube.pauseLeftMs)
 })
 
-/** What `stats` says besides the jobs: of this process, all its threads together. */
+/** The part of `stats` that describes this process, summed over its threads. */
 export interface ProcessStats {
-  /** By name, in the order in which they are shown. */
+  /** The command counts, in the order in which they are shown. */
   readonly commands: ReadonlyArray<readonly [name: string, count: number]>
   readonly jobsPut: number
   readonly jobBytesMax: number
@@ -63,14 +66,14 @@ export interface ProcessStats {
   readonly connectionsOpened: number
   readonly isDraining: boolean
   readonly uptimeSeconds: number
-  /** Of this run. */
+  /** Identifies this run of the broker. */
   readonly id: string
   readonly host: { readonly name: string, readonly os: string, readonly platform: string }
 }
 
-/** Clients look here which commands they may use: those of this version of beanstalkd. */
+/** The beanstalkd version whose commands are supported. Clients read it to decide which commands they may use. */
 const protocolVersion = '1.12'
-/** Of a beanstalkd without a log of its own. */
+/** The values that beanstalkd reports when it runs without a binlog. */
 const noLog = {
   'binlog-oldest-index': 0,
   'binlog-current-index': 0,

@@ -1,11 +1,14 @@
-/** Which tubes the clients of a thread use and watch. The leader is told, because a tube exists as long as somebody refers to it. */
+/**
+ * Counts the clients of a thread that use or watch each tube. The counts are sent to the leader, because a tube exists
+ * as long as a client refers to it.
+ */
 import type { JobsPort } from './jobs-port.ts'
 
-/** Telling the leader takes longer the more tubes there are: so many for each millisecond since it was told last. */
+/** Limits the rate of updates, whose cost grows with the tubes: at most this many tubes are sent per millisecond. */
 const tubesPerMs = 16
-/** Of all clients of the thread. */
+/** The most tubes that all clients of the thread together may refer to. */
 const tubesMax = 100_000
-/** There is always a tube of this name. */
+/** The tube that always exists. */
 const defaultTube = 'default'
 
 export class TubeReferences {
@@ -23,7 +26,7 @@ export class TubeReferences {
     return this.#counts.size < tubesMax || this.#counts.has(tube)
   }
 
-  /** Adds to the number of clients that use the tube, and of those that watch it. */
+  /** Adds to the numbers of clients that use and that watch the tube. */
   change (tube: string, using: number, watching: number): void {
     let counts = this.#counts.get(tube)
     if (counts === undefined) this.#counts.set(tube, counts = { using: 0, watching: 0 })
@@ -34,17 +37,17 @@ export class TubeReferences {
     this.#port.turnEnd()
   }
 
-  /** Tells the leader what has changed, if that is not too much work so soon. */
+  /** Sends the counts to the leader if they have changed and the rate limit allows it. */
   maybeTell (): void {
     if (this.#port.now - this.#sentMs >= this.#counts.size / tubesPerMs) this.tell()
   }
 
-  /** Tells the leader what has changed: its next answer depends on it. */
+  /** Sends the counts to the leader if they have changed, ahead of a request whose reply depends on them. */
   tell (): void {
     if (this.#hasChanged) this.resend()
   }
 
-  /** The leader forgets what it is not told again. */
+  /** Sends the counts even if they are unchanged, because the leader expires counts that are not refreshed. */
   resend (): void {
     this.#hasChanged = false
     this.#sentMs = this.#port.now

@@ -1,4 +1,4 @@
-/** What the leader of the jobs has answered, in beanstalkd's words. */
+/** Translates the replies of the job queue's leader into beanstalkd responses. */
 import type { JobDone, JobFound, JobsKicked, JobsPut, TubesListed } from '../../actors/jobs/messages.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
@@ -7,7 +7,7 @@ import type { Command } from './commands.ts'
 import type { ClientHost } from './client-host.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'
 
-/** What a command says that has done what it was to do. */
+/** The response of each command when it succeeds. */
 const done = {
   delete: responses.deleted,
   release: responses.released,
@@ -17,7 +17,7 @@ const done = {
   'pause-tube': responses.paused
 } as const
 
-/** @param reply  without an error */
+/** @param reply  a reply without an error code */
 export function writeResponse (text: ResponseText, name: Command['name'], reply: Reply, host: ClientHost): void {
   switch (reply.kind) {
     case 'jobs-put':

@@ -1,4 +1,4 @@
-/** What /cluster/status shows: the cluster as this broker's image has it, for monitoring systems and people with curl. */
+/** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
 import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
 import type { NodeId, TopicId } from '../../base/domain/ids.ts'
 import { slotCounts } from '../../base/domain/message-slots.ts'
@@ -9,9 +9,9 @@ export interface ClusterStatus {
   readonly featureLevel: number
   readonly brokers: readonly BrokerLine[]
   readonly partitions: number
-  /** Partitions that nobody leads, as far as is known here. */
+  /** The number of partitions without a leader, as far as this broker knows. */
   readonly leaderless: number
-  /** Partitions with fewer replicas in sync than they have, those that are just being added not counted. */
+  /** The number of partitions with replicas out of sync. Replicas that are being added do not count. */
   readonly underReplicated: number
   readonly reassigning: number
   readonly topics: readonly TopicLine[]
@@ -26,10 +26,10 @@ export interface BrokerLine {
   readonly raftPort: number
   readonly rack: string | null
   readonly state: 'live' | 'fenced'
-  /** Partitions that it holds. */
+  /** The number of replicas on this broker. */
   readonly replicas: number
   readonly leaders: number
-  /** Replicas of it that are not in sync. */
+  /** The number of this broker's replicas that are not in sync. */
   readonly behind: number
 }
 
@@ -46,7 +46,7 @@ export interface PartitionLine {
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
   readonly underReplicated: boolean
-  /** While its replicas change. */
+  /** `adding` and `removing` are present only during a reassignment. */
   readonly adding?: readonly NodeId[]
   readonly removing?: readonly NodeId[]
 }
@@ -136,7 +136,10 @@ function partitionLine (partition: PartitionImage, index: number): PartitionLine
   }
 }
 
-/** Slots of message groups in each partition, of topics that have any. @param topicsMax  further ones are left out */
+/**
+ * Returns the number of message group slots in each partition, for the topics that have slots.
+ * @param topicsMax  the most topics to return
+ */
 export function orderedSlots (topics: Iterable<TopicImage>, topicsMax: number): Map<string, number[]> {
   const counts = new Map<string, number[]>()
   for (const { name, partitions, slots } of topics) {

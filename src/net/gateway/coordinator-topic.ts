@@ -1,6 +1,6 @@
 /**
- * Who coordinates what is kept in an internal topic: a key belongs to a partition of it, chosen by its hash as in Kafka, and whoever leads
- * that partition is its coordinator. One that is asked decides for itself whether it is.
+ * Finds the coordinator of a key in an internal topic. As in Kafka, the key's hash selects a partition, and the leader
+ * of that partition is the coordinator. The metadata may be stale, so the coordinator itself checks that it leads.
  */
 import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
 import { groupPartition } from '../../base/domain/group-partition.ts'
@@ -17,7 +17,7 @@ export class CoordinatorTopic {
     this.#topic = topic
   }
 
-  /** All brokers understand it. */
+  /** Whether the cluster's feature level supports this topic. */
   get isKnown (): boolean {
     return this.#metadata.cluster.featureLevel >= this.#topic.level
   }
@@ -27,24 +27,24 @@ export class CoordinatorTopic {
     return topic !== undefined && isInternal(topic) ? topic : undefined
   }
 
-  /** It has to be made before there are coordinators. */
+  /** Whether the topic is supported but still has to be created. */
   get isMissing (): boolean {
     return this.isKnown && this.image === undefined
   }
 
-  /** The broker that clients are sent to; undefined while there is none. */
+  /** Returns the broker that clients are sent to, or undefined while there is none. */
   brokerOf (key: string): BrokerImage | undefined {
     const partition = this.#partitionOf(key)
     const broker = partition === undefined ? undefined : this.#metadata.broker(partition.leader)
     return broker?.fenced === false ? broker : undefined
   }
 
-  /** Whom to ask here; {@link noActor}: it is certainly another broker. */
+  /** Returns the local actor of the key's partition, or {@link noActor} if the coordinator is certainly not here. */
   actorOf (key: string): ActorId {
     return this.#partitionOf(key)?.actor ?? noActor
   }
 
-  /** All coordinators here. */
+  /** Returns all coordinators on this broker. */
   here (): ActorId[] {
     const { self } = this.#metadata.cluster
     return this.image?.partitions.filter(({ leader, actor }) => leader === self && actor !== noActor).map(({ actor }) =>

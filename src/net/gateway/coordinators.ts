@@ -1,8 +1,11 @@
 /**
- * Who runs a consumer group. It belongs to a partition of an internal topic, chosen by its id as in Kafka, and whoever leads that
- * partition runs it. Below the feature level of internal topics the live broker with the lowest number runs all groups; brokers that see
- * this differently for a moment do no lasting harm: members look for the coordinator again when one of them says that it is another.
- * When the cluster is raised, that broker gets the topic closed, and runs all groups until it begins to write them into it.
+ * Finds the coordinator of a consumer group. As in Kafka, the group id selects a partition of an internal topic, and
+ * the leader of that partition is the coordinator.
+ *
+ * Below the feature level of internal topics, the live broker with the lowest id coordinates all groups in memory.
+ * Brokers that briefly disagree about this do no lasting harm, because members look up the coordinator again after
+ * NOT_COORDINATOR. When the feature level is raised, the topic is created on that broker and marked as closed. The
+ * broker keeps coordinating all groups until it begins to write them into the topic.
  */
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -13,7 +16,7 @@ import { CoordinatorTopic } from './coordinator-topic.ts'
 export class Coordinators {
   readonly #metadata: MetadataCache
   readonly #topic: CoordinatorTopic
-  /** The one in memory, for all groups. */
+  /** The coordinator that keeps all groups in memory. */
   readonly #inMemory: ActorId
 
   constructor (metadata: MetadataCache, inMemory: ActorId) {
@@ -22,46 +25,50 @@ export class Coordinators {
     this.#inMemory = inMemory
   }
 
-  /** The topic has to be made before there are coordinators. */
+  /** Whether the topic still has to be created before there can be coordinators. */
   get isTopicMissing (): boolean {
     return this.#topic.isMissing
   }
 
-  /** Who has all groups in memory; undefined: they are in the log, or nobody runs any. */
+  /** The broker that has all groups in memory; undefined if the groups are in the log or have no coordinator. */
   get #holder (): BrokerImage | undefined {
     if (!this.#topic.isKnown) return this.#metadata.live[0]
     const topic = this.#topic.image
     return topic !== undefined && isClosed(topic) ? this.#metadata.broker(topic.partitions[0]!.replicas[0]!) : undefined
   }
 
-  /** Its partitions run the groups. */
+  /** Whether the topic's partitions coordinate the groups. */
   get #isOpen (): boolean {
     const topic = this.#topic.image
     return this.#topic.isKnown && topic !== undefined && !isClosed(topic)
   }
 
-  /** The broker that clients are sent to; undefined while there is none. */
+  /** Returns the broker that clients are sent to, or undefined while there is none. */
   brokerOf (groupId: string): BrokerImage | undefined {
     if (this.#isOpen) return this.#topic.brokerOf(groupId)
     const holder = this.#holder
     return holder?.fenced === false ? holder : undefined
   }
 
-  /** Whom to ask here; {@link noActor}: it is certainly another broker that runs the group. One that is asked decides for itself whether it does. */
+  /**
+   * Returns the local actor for the group, or {@link noActor} if the coordinator is certainly not here. The actor
+   * itself checks that it is the coordinator.
+   */
   actorOf (groupId: string): ActorId {
     if (this.#isOpen) return this.#topic.actorOf(groupId)
     return this.#runsAll ? this.#inMemory : noActor
   }
 
-  /** All that run groups here. */
+  /** Returns all group coordinators on this broker. */
   here (): ActorId[] {
     if (this.#isOpen) return this.#topic.here()
     return this.#runsAll ? [this.#inMemory] : []
   }
 
   /**
-   * After a restart the closed topic may already have offsets that the memory has not. And a broker that is cut off does not know how long the
-   * others wait for it before they make the topic anew.
+   * Whether this broker's in-memory coordinator serves all groups. While the topic is closed, it must not do so after a
+   * restart, because the topic may already have offsets that the memory lacks. Nor may it while the broker is cut off,
+   * because the broker cannot know when the others stop waiting for it and recreate the topic.
    */
   get #runsAll (): boolean {
     const { cluster, firstLevel } = this.#metadata

@@ -34,9 +34,9 @@ import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
 const sweepMs = 5000
-/** The limit for all partitions together. It is below what a link to another thread may hold back. */
+/** The limit for all partitions together. It is below the amount that a link to another thread may buffer. */
 const bytesInFlightMax = 16 * 1024 * 1024
-/** One frame of a client can turn into so many requests, so it is not begun with less free capacity. */
+/** One client frame can turn into this many requests, so a frame is admitted only with this much free capacity. */
 const requestsPerFrame = 2048
 
 export interface GatewayOptions {
@@ -81,7 +81,7 @@ export interface TimeWaiter {
   timeUp(): void
 }
 
-/** Never leaves this actor, so it may hold an object. */
+/** This message never leaves the actor, so it may hold an object. */
 interface NetworkTimer extends Message {
   readonly kind: 'network-timer'
   readonly waiter: TimeWaiter
@@ -112,7 +112,7 @@ export class Gateway implements Actor {
   #out!: Outbox
   #dirty: Flushable[] = []
   #spare: Flushable[] = []
-  /** Bytes of this thread's clients in rings, overflow lists and append memory: batches without a response. */
+  /** The bytes of this thread's batches that have no response yet, in rings, overflow lists and append memory. */
   #bytesInFlight = 0
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
@@ -130,7 +130,7 @@ export class Gateway implements Actor {
     })
   }
 
-  /** Adds a server, which then lives as long as this actor. */
+  /** Adds a server, which ends when this actor does. */
   attach (server: ProtocolServer): void {
     this.#servers.push(server)
   }
@@ -227,7 +227,7 @@ export class Gateway implements Actor {
     return this.request({ handleResponse: (_part, reply) => callback(reply) }, 0, target, request, 0, deadlineMs)
   }
 
-  /** As {@link call}, for responses without bytes: those are only borrowed. */
+  /** As {@link call}, with a promise. Only for responses without bytes, because those are borrowed. */
   async callAsync (target: ActorId, request: ActorRequest, deadlineMs: number): Promise<Reply> {
     return await new Promise(resolve => this.call(target, request, deadlineMs, resolve))
   }
@@ -250,7 +250,7 @@ export class Gateway implements Actor {
     return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
   }
 
-  /** Takes credit of one actor. */
+  /** Takes credit for a request to one actor. */
   admit (target: ActorId, bytes: number, waiter: Waiter): boolean {
     if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
     if (!this.#credits.take(target, bytes)) return this.#waitForCredit([{ target, bytes }], waiter)
@@ -258,7 +258,7 @@ export class Gateway implements Actor {
     return true
   }
 
-  /** Takes credit of all these actors, or of none. */
+  /** Takes credit for requests to all of these actors, or takes none. */
   admitAll (wanted: readonly CreditWanted[], waiter: Waiter): boolean {
     let bytes = 0
     for (const one of wanted) bytes += one.bytes
@@ -274,7 +274,7 @@ export class Gateway implements Actor {
     this.#credits.give(target, bytes)
   }
 
-  /** A request that is larger than the limit goes alone. */
+  /** A request that exceeds the limit by itself is admitted when nothing else is in flight. */
   #fits (bytes: number): boolean {
     return this.#bytesInFlight === 0 || this.#bytesInFlight + bytes <= bytesInFlightMax
   }
@@ -299,7 +299,7 @@ export class Gateway implements Actor {
     return false
   }
 
-  /** The waiters retry in order, until one finds no capacity. That one keeps the first place. */
+  /** Resumes the waiters in order, until one finds no capacity. That waiter stays first in the queue. */
   #resumeWaiters (): void {
     const waiters = this.#waiters
     while (
@@ -322,7 +322,7 @@ export class Gateway implements Actor {
     return this.#runtime.now
   }
 
-  /** Tells `waiter` once, after `delayMs`. */
+  /** Calls `waiter` once, after `delayMs`. */
   onTimer (delayMs: number, waiter: TimeWaiter): TimerId {
     return this.#out.timer<NetworkTimer>(delayMs, { kind: 'network-timer', waiter })
   }

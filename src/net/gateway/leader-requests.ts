@@ -1,6 +1,6 @@
 /**
- * Forwards the requests of this thread's actors to the leaders of partitions. An actor knows only which partition it
- * means; the gateway's metadata says where the leader is.
+ * Forwards the requests of this thread's actors to the leaders of partitions. An actor only names the partition; the
+ * gateway finds the leader in its metadata.
  */
 import type { MetadataRead } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'

@@ -1,6 +1,7 @@
 /**
- * This thread's copy of the cluster's metadata, kept current by the controller of this broker. Answers Metadata and finds a
- * partition's actor without leaving the thread. It may be behind what is true by now: a partition decides for itself whether it leads.
+ * This thread's copy of the cluster metadata, which the local controller keeps current. It serves Metadata requests and
+ * finds a partition's actor without leaving the thread. The copy may be stale, so a partition itself checks that it
+ * leads.
  */
 import {
   noNode,
@@ -23,9 +24,9 @@ export class MetadataCache {
   #cluster = emptyCluster
   #live: readonly BrokerImage[] = []
   #firstLevel = 0
-  /** Monotonic. What was committed before that is here, or nobody could say what that was. */
+  /** A monotonic time: the cache has all changes committed before it, unless the controller could not confirm that. */
   currentAtMs = -Infinity
-  /** False until the controller has sent the first image: before that nothing can be said about any topic. */
+  /** False until the controller has sent the first image. Until then, a topic missing from the cache may exist. */
   ready = false
 
   replace (topics: readonly TopicImage[], cluster: ClusterImage): void {
@@ -60,7 +61,7 @@ export class MetadataCache {
     return this.#byId.get(id as TopicId)
   }
 
-  /** By name, or by id where the client's version names topics so: then `name` is empty. */
+  /** Finds a topic by name, or by id if `name` is empty, as in the API versions that use topic ids. */
   find (name: string, id: string): TopicImage | undefined {
     return name === '' ? this.byId(id) : this.#byName.get(name)
   }
@@ -79,13 +80,13 @@ export class MetadataCache {
     return this.#live
   }
 
-  /** Undefined for one that is not registered. */
+  /** Returns undefined for a broker that is not registered. */
   broker (nodeId: NodeId): BrokerImage | undefined {
     return this.#brokers.get(nodeId)
   }
 
   #set (image: TopicImage): void {
-    // Its bytes are a part of the whole message.
+    // `slots` is a view into the whole message, so it is copied.
     const topic = image.slots === undefined ? image : { ...image, slots: image.slots.slice() }
     const before = this.#byId.get(topic.id)
     if (before !== undefined && before.name !== topic.name && this.#byName.get(before.name) === before) {
@@ -104,22 +105,22 @@ export class MetadataCache {
   }
 }
 
-/** A partition that clients may write to and read from. Undefined: {@link noPartition} says why there is none. */
+/** Returns a partition that clients may write and read, or undefined. {@link noPartition} then gives the error code. */
 export function openPartition (topic: TopicImage | undefined, index: number): PartitionImage | undefined {
   return topic === undefined || isInternal(topic) ? undefined : topic.partitions[index]
 }
 
 /**
- * Whether readers are to find nothing there: what the cluster keeps in its internal topics is no message, but programs that go through all
- * topics must not fail at these.
+ * Whether the partition must look empty to clients. The records of internal topics are not messages, but programs that
+ * iterate over all topics must not fail on them.
  */
 export function seemsEmpty (topic: TopicImage | undefined, index: number): boolean {
   return topic !== undefined && isInternal(topic) && topic.partitions[index] !== undefined
 }
 
-/** @param byId  the client named the topic by its id */
+/** Returns the error for a partition that is missing or internal. @param byId  whether the client used a topic id */
 export function noPartition (topic: TopicImage | undefined, byId: boolean): ErrorCode {
   if (topic === undefined) return byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  // On this one every client gives up, and says which topic it may not use.
+  // On this error every client stops retrying and reports which topic it may not use.
   return isInternal(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

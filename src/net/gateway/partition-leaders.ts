@@ -1,4 +1,4 @@
-/** Who leads a partition, as far as this broker has heard. Who is asked decides for itself whether it does. */
+/** Finds a partition's leader in this broker's metadata, which may be stale. The receiver checks that it leads. */
 import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/domain/ids.ts'
 import type { MetadataCache } from './metadata-cache.ts'
@@ -7,7 +7,7 @@ import type { ActorRequest } from './actor-request.ts'
 /** An actor of this broker, or a replica on another one. */
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }
 
-/** Undefined: nobody leads it now, or there is no such partition. */
+/** Returns undefined if the partition has no leader or does not exist. */
 export function leaderOf (
   { cluster }: MetadataCache,
   topic: TopicImage | undefined,

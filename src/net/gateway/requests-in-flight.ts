@@ -3,12 +3,12 @@
  *
  * They are kept in flat arrays indexed by slot, so that a request costs no object of its own. The gateway therefore
  * chooses its correlations itself, unlike actors that send requests through their outbox. A correlation carries the
- * slot, its use count and the gateway's incarnation, so that a response finds nothing if it comes late, twice or for
- * an earlier incarnation:
+ * slot, its use count and the gateway's incarnation, so that a response is dropped if it comes late, twice or for an
+ * earlier incarnation:
  *
  * ```
- *  bit 30          19 18    16 15         0
- *  | use (12 bits)   | life   | slot       |      a small integer, for V8 too
+ *  bit 30          19 18         16 15         0
+ *  | use (12 bits)   | incarnation | slot       |      a small integer, for V8 too
  * ```
  */
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -27,7 +27,10 @@ const incarnationBits = 3
 const incarnationMask = (1 << incarnationBits) - 1
 const useShift = slotBits + incarnationBits
 const useMask = (1 << 31 - useShift) - 1
-/** Free slots rest until there are more than so many: a correlation comes again after a quarter of a million requests at the earliest. */
+/**
+ * A free slot is reused only when more than this many are free, so a correlation repeats after a quarter of a million
+ * requests at the earliest.
+ */
 const restingSlots = 64
 
 export class RequestsInFlight {
@@ -35,15 +38,15 @@ export class RequestsInFlight {
   readonly #parts = new Int32Array(slotsMax)
   readonly #targets = new Uint32Array(slotsMax)
   readonly #bytes = new Uint32Array(slotsMax)
-  /** Of the slot's present or last request, without the slot. */
+  /** The use count and incarnation of each slot's current or last request: its correlation without the slot bits. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
   readonly #incarnation: number
   readonly #settled: (target: ActorId, bytes: number) => void
 
   /**
-   * @param incarnation     the gateway's incarnation; the next few differ from it
-   * @param settled  called when a request is no longer in flight: its credit goes back
+   * @param incarnation  the gateway's incarnation; its low bits differ from those of the next few
+   * @param settled      called when a request is no longer in flight, to return its credit
    */
   constructor (incarnation: number, settled: (target: ActorId, bytes: number) => void) {
     this.#incarnation = incarnation & incarnationMask
@@ -57,7 +60,7 @@ export class RequestsInFlight {
 
   /**
    * Adds a request and returns its correlation, never 0.
-   * @param bytes  what it took of the target's credit
+   * @param bytes  the credit that the request took from the target
    */
   add (requester: Requester, part: number, target: ActorId, bytes: number): number {
     const rested = this.#free.count > restingSlots || this.#requesters.length === slotsMax

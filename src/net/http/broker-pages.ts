@@ -1,4 +1,4 @@
-/** Collects what /health, /metrics and /cluster/status show, from the counters of all threads and through the gateway. */
+/** Collects the data for /health, /metrics and /cluster/status from the counters of all threads and the gateway. */
 import type { BrokerConfig } from '../../base/config/config.ts'
 import { type Metric, metrics } from '../../base/metrics/metrics.ts'
 import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'
@@ -14,7 +14,7 @@ import { readTubes } from './tube-counts.ts'
 export interface PageOptions {
   readonly config: BrokerConfig
   readonly broker: { readonly nodeId: number, readonly clusterId: string }
-  /** The broker is no member of a cluster of several. */
+  /** Whether the broker runs standalone, without peers. */
   readonly isAlone: boolean
   readonly threads: number
   readonly metrics: SharedArrayBuffer

@@ -1,8 +1,8 @@
 /**
- * How far the consumer groups that this broker coordinates are behind, for the metrics page.
+ * Reads the lag of the consumer groups that this broker coordinates, for the metrics page.
  *
  * ```
- *  coordinators here ── committed offsets ──▶ leaders of the partitions, on any broker ── first offset, high watermark ──▶ lag
+ *  local coordinators ── committed offsets ──▶ partition leaders on any broker ── log start, high watermark ──▶ lag
  * ```
  */
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
@@ -12,9 +12,9 @@ import type { GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { partitionRanges, type PartitionRange, type WantedPartition } from './partition-ranges.ts'
 
-/** Longest wait for one coordinator. */
+/** The longest wait for one coordinator. */
 const coordinatorMsMax = 1000
-/** Longest wait for everything: the metrics page is needed most when something hangs. */
+/** The longest wait in total. The metrics page is needed most when something hangs. */
 const readMsMax = 3000
 
 interface CommittedTopic {
@@ -27,13 +27,13 @@ export class GroupLagReader {
   readonly #partitionsMax: number
   #reading: Promise<GroupLags> | undefined
 
-  /** @param partitionsMax  of all groups together; groups beyond it are left out */
+  /** @param partitionsMax  the limit for all groups together; groups beyond it are omitted */
   constructor (gateway: Gateway, partitionsMax: number) {
     this.#gateway = gateway
     this.#partitionsMax = partitionsMax
   }
 
-  /** Returns undefined if it takes too long, or if no partition is to be shown. Concurrent calls share one reading. */
+  /** Returns undefined on a timeout, or if the limit is 0. Concurrent calls share one read. */
   async read (): Promise<GroupLags | undefined> {
     if (this.#partitionsMax === 0) return undefined
     this.#reading ??= this.#read().finally(() => {
@@ -65,7 +65,7 @@ export class GroupLagReader {
     }
   }
 
-  /** One coordinator after the other, as all together have room for so many partitions. */
+  /** Queries the coordinators one at a time, because they share the limit on partitions. */
   async #committed (): Promise<{ readonly groups: readonly CommittedGroup[], readonly omitted: number }> {
     const groups: CommittedGroup[] = []
     let partitionsMax = this.#partitionsMax
@@ -76,7 +76,7 @@ export class GroupLagReader {
         { kind: 'list-committed', partitionsMax },
         coordinatorMsMax
       )
-      if (reply.kind !== 'committed-listed') continue // it coordinates no more
+      if (reply.kind !== 'committed-listed') continue // the actor is no longer a coordinator
       const listed = reply as CommittedListed
       groups.push(...listed.groups)
       omitted += listed.omitted
@@ -85,7 +85,10 @@ export class GroupLagReader {
     return { groups, omitted }
   }
 
-  /** Without deleted and internal topics, and without those that its members have left. A negative offset means none: kafkajs resets groups with it. */
+  /**
+   * Returns the group's offsets, without deleted and internal topics and topics that the group no longer subscribes to.
+   * A negative offset counts as none, because kafkajs resets groups with it.
+   */
   #topicsOf ({ subscribed, topics }: CommittedGroup): CommittedTopic[] {
     const names = subscribed === null ? undefined : new Set(subscribed)
     return topics.flatMap(({ id, offsets }) => {

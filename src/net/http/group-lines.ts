@@ -1,9 +1,9 @@
-/** The lines of consumer groups on the metrics page. They have the names and labels of kafka_exporter, with `ringmq` for `kafka`. */
+/** The consumer group metrics. They have the names and labels of kafka_exporter, with `ringmq` in place of `kafka`. */
 import { escapedLabel, metricHead } from './metric-text.ts'
 
 export interface GroupLags {
   readonly groups: readonly GroupLag[]
-  /** Groups of this broker that are not shown, because there would be too many lines. */
+  /** The number of this broker's groups that are omitted because there would be too many lines. */
   readonly omitted: number
 }
 
@@ -17,7 +17,7 @@ export interface TopicLag {
   readonly partitions: ReadonlyArray<{
     readonly index: number
     readonly committed: number
-    /** Undefined: the partition's leader did not answer. */
+    /** Undefined if the partition's leader did not respond. */
     readonly lag: number | undefined
   }>
 }

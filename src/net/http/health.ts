@@ -1,16 +1,16 @@
-/** What GET /health answers. */
+/** Computes the response to GET /health. */
 import { noNode } from '../../actors/controller/messages.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 
 export interface HealthFacts {
   readonly node: string
   readonly metadata: MetadataCache
-  /** The broker is no member of a cluster of several. */
+  /** Whether the broker runs standalone, without peers. */
   readonly isAlone: boolean
   readonly quarantinedPartitions: number
   readonly refusingPartitions: number
   readonly leaderlessPartitions: number
-  /** The job queue and coordinators that lead here and serve nobody. */
+  /** The number of job queue and coordinator partitions that lead on this broker but complete no requests. */
   readonly stalledPartitions: number
 }
 
@@ -22,11 +22,11 @@ export interface Health {
 export function healthOf (facts: HealthFacts): Health {
   const { node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions } = facts
   const { stalledPartitions } = facts
-  // In a cluster leaders may wait for other brokers, while this one is healthy.
+  // In a cluster, an election may depend on other brokers, so a missing leader does not make this broker unhealthy.
   const isLed = !isAlone || (leaderlessPartitions === 0 && metadata.cluster.controller !== noNode)
   const healthy = metadata.ready && quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
   const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
-  // The text of a healthy broker stays as it is, for checks that compare all of it.
+  // The field is omitted when it is 0, because some health checks compare the whole body.
   const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
   return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled } }
 }

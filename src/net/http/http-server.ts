@@ -1,31 +1,31 @@
 /**
  * HTTP on the broker's port: a connection whose first bytes are an HTTP request is handed to node:http.
  *
- * GET /health, /metrics, /cluster/status, each as a monitoring system or a person with curl asks for them.
+ * It serves GET /health, /metrics and /cluster/status, for monitoring systems and operators.
  */
 import type http from 'node:http'
 import { Duplex } from 'node:stream'
 import type { Connection, Receiver } from '../connection.ts'
 
 export interface HttpPages {
-  /** Whether this broker serves; the text says why not. */
+  /** Returns whether this broker is healthy, and a body that gives the reason if it is not. */
   health(): { readonly healthy: boolean, readonly text: object }
   metrics(): Promise<{ readonly contentType: string, readonly text: string }>
   clusterStatus(): object
 }
 
 export interface HttpLimits {
-  /** From the first byte until the client has taken its answer. */
+  /** The time limit from the first request byte until the client has read the response. */
   readonly requestMsMax: number
-  /** Answers that clients have not taken, of all connections together: above it only short ones are given. */
+  /** The limit for unsent responses on all connections together. Above it, only short responses are sent. */
   readonly unsentBytesMax: number
 }
 
 const defaultLimits: HttpLimits = { requestMsMax: 10_000, unsentBytesMax: 16 * 1024 * 1024 }
 const headerBytesMax = 8 * 1024
-/** Of one client: room for the headers with what node does not count in them. */
+/** The most bytes kept from one client: the headers, plus the overhead that Node does not count in their size. */
 const receivedBytesMax = 2 * headerBytesMax
-/** A broker's health is told however much is unsent. */
+/** Responses up to this size, such as /health, are sent even above the limit for unsent bytes. */
 const shortResponseBytes = 1024
 
 export class HttpServer {
@@ -49,13 +49,13 @@ export class HttpServer {
   }
 
   /**
-   * node:http is loaded with the first request: a thread that nobody asks does not pay for it. The server never listens,
-   * so node does not look after its timeouts: each stream has its own.
+   * node:http is loaded with the first request, so a thread without HTTP requests does not pay for it. The server never
+   * listens, so Node does not enforce its timeouts; each stream has its own timer instead.
    */
   async #open (): Promise<http.Server> {
     const { createServer } = await import('node:http')
     const server = createServer({ maxHeaderSize: headerBytesMax }, (request, response) => {
-      // Requests that were sent without waiting for the first answer get none: it ends the connection, and each page costs memory.
+      // Pipelined requests get no response: the first response ends the connection, and each page costs memory.
       if (streamOf(request.socket).begin()) this.#respond(request, response).catch(() => response.destroy())
     })
     server.on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))
@@ -75,7 +75,7 @@ export class HttpServer {
         this.#unsentBytes -= bytes
       })
       response.writeHead(status, { 'content-type': contentType, 'content-length': bytes, connection: 'close' })
-      response.end(text) // an answer to HEAD leaves without it
+      response.end(text) // Node omits the body in a response to HEAD
     }
     const json = (status: number, value: object): void => send(status, 'application/json', JSON.stringify(value) + '\n')
     if (request.method !== 'GET' && request.method !== 'HEAD') {
@@ -107,10 +107,10 @@ export class HttpServer {
   }
 }
 
-/** What node:http calls a socket is what it was given. */
+/** The socket that node:http passes to callbacks is the stream that it was given. */
 const streamOf = (socket: Duplex): ConnectionStream => socket as ConnectionStream
 
-/** A connection as the stream that node:http wants, for one request. What a client sends beyond a small one is not kept. */
+/** Adapts a connection to the stream that node:http expects, for one request. Input beyond a small limit is dropped. */
 class ConnectionStream extends Duplex implements Receiver {
   readonly #connection: Connection
   readonly #timer: NodeJS.Timeout
@@ -140,7 +140,10 @@ class ConnectionStream extends Duplex implements Receiver {
     return first
   }
 
-  /** Ends the connection of a client that does not speak HTTP. What follows a request is not looked at: its answer is under way. */
+  /**
+   * Ends the connection of a client that sent invalid HTTP. Errors after the first request are ignored, because the
+   * response to that request is in flight.
+   */
   reject (errorCode: string | undefined): void {
     if (this.#taken || !this.writable) return
     const status = errorCode === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request'

@@ -1,6 +1,6 @@
-/** Lines of the metrics page that are written by hand, as there can be thousands: prom-client would occupy the thread for too long. */
+/** Helpers for metrics with thousands of lines. These bypass prom-client, which would block the thread for too long. */
 export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' = 'gauge'): string =>
   `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
 
-/** A label's value as the text format wants it. */
+/** Escapes a label value for the Prometheus text format. */
 export const escapedLabel = (text: string): string => text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')

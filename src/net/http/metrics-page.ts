@@ -1,6 +1,6 @@
 /**
- * The page of GET /metrics: the rows of all threads as Prometheus text. The one home of prom-client, which is loaded with
- * the first page: a broker that nobody scrapes does not pay for it.
+ * Renders GET /metrics: the counters of all threads as Prometheus text. This is the only module that uses prom-client.
+ * It is loaded with the first page, so a broker that is never scraped does not pay for it.
  */
 import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
@@ -15,18 +15,21 @@ interface Sample {
   readonly metricName?: string
 }
 
-/** What the page shows besides the counters of the threads. */
+/** The data that the page shows besides the counters of the threads. */
 export interface BrokerFacts {
   readonly version: string
   readonly isController: boolean
   readonly partitions: OwnPartitions
-  /** By name, in the order of {@link topicMetricList}. */
+  /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
-  /** Slots of message groups by topic and partition; none but from the active controller, as all brokers know the same. */
+  /**
+   * The message group slots by topic and partition. Only the active controller reports them, because all brokers have
+   * the same numbers.
+   */
   readonly slots: ReadonlyMap<string, readonly number[]>
-  /** Of the consumer groups that are coordinated here; undefined: not known now, or not wanted. */
+  /** The lag of the consumer groups that this broker coordinates; undefined if it is unavailable or disabled. */
   readonly groups: GroupLags | undefined
-  /** Of the job queue, if it is led here; undefined: not known now, or not wanted. */
+  /** The tubes of the job queue, if this broker leads it; undefined if they are unavailable or disabled. */
   readonly tubes: ShownTubes | undefined
 }
 
@@ -36,11 +39,11 @@ export interface MetricsPage {
 }
 
 /**
- * Returns the present numbers: `ringmq_NAME` is the sum over threads; where a metric is kept per thread,
- * `ringmq_thread_NAME` has each of them under `thread` (`main`, then the reactors from 0). Labelled counters begin
- * with zeros, so that monitoring sees their first increase.
+ * Returns the current metrics. `ringmq_NAME` is the sum over all threads. For a per-thread metric, `ringmq_thread_NAME`
+ * has each thread's value under the label `thread` (`main`, then the reactors from 0). Labelled counters start at zero,
+ * so that monitoring sees their first increase.
  *
- * @param apiName  returns the name of the protocol API with this key; keys without a name are shown only if they were counted
+ * @param apiName  returns the name of the API with this key; keys without a name are shown only if they were counted
  */
 export async function metricsPage (
   shared: SharedArrayBuffer,
@@ -50,7 +53,7 @@ export async function metricsPage (
   const { Registry } = await import('prom-client')
   const registry = new Registry()
   const add = (name: string, type: string, help: string, values: readonly Sample[]): void => {
-    // The registry prints whatever has a name and `get`; its own classes only count upwards from zero.
+    // The registry prints any object with a name and `get`. prom-client's own classes only count up from zero.
     const metric = {
       name,
       type,

@@ -1,4 +1,7 @@
-/** The first offset and the high watermark of many partitions. Their leaders say it: actors of this broker, and other brokers, which are asked as clients ask. */
+/**
+ * Reads the log start offset and the high watermark of many partitions from their leaders. Local leaders get actor
+ * messages, and other brokers get ListOffsets requests on their client port.
+ */
 import { setImmediate } from 'node:timers/promises'
 import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
@@ -19,16 +22,16 @@ export interface WantedPartition {
 
 const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.partitions[index]!
 
-/** Offsets by partition; those whose leader did not say one are missing. */
+/** Offsets by partition. A partition is missing if its leader returned no offset. */
 type Offsets = Map<PartitionImage, number>
 type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets>
 
-/** Asked at once, here and of each other broker: their threads have others to serve in between. */
+/** The number of partitions queried at once on each broker, so that its threads can serve clients in between. */
 const chunk = 250
-/** Longest silence of a leader. */
+/** The longest wait for a leader. */
 const silenceMsMax = 1000
 
-/** Returns the ranges of all partitions whose leader answers. */
+/** Returns the ranges of all partitions whose leader responds. */
 export async function partitionRanges (
   gateway: Gateway,
   wanted: readonly WantedPartition[]
@@ -78,7 +81,7 @@ async function readLocal (
   return offsets
 }
 
-/** Runs `read` with a connection to the broker, as far as that answers. */
+/** Runs `read` with a connection to the broker. A connection error ends the read without throwing. */
 async function readRemote (
   { nodeId, host, port }: BrokerImage,
   read: (readOffsets: ReadOffsets) => Promise<void>

@@ -1,11 +1,11 @@
-/** The tubes of the job queue for the metrics page, at the broker that leads it. */
+/** Reads the tube counts for the metrics page, on the broker that leads the job queue. */
 import type { TubesListed } from '../../actors/jobs/messages.ts'
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import type { ShownTubes } from './tube-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { leaderOf } from '../gateway/partition-leaders.ts'
 
-/** Longest wait: the page is needed most when something hangs. */
+/** The longest wait for the leader. The metrics page is needed most when something hangs. */
 const responseMsMax = 1000
 
 /** Returns undefined if another broker leads the queue, or if its leader does not respond. */

@@ -9,7 +9,7 @@ interface TubeMetric {
   readonly value: (tube: TubeCounts) => number
 }
 
-/** Counters begin anew when another broker leads the queue. */
+/** The counters restart from zero when another broker leads the queue. */
 const tubeMetrics: readonly TubeMetric[] = [
   { name: 'ready', help: 'Jobs that wait for a worker', value: ({ ready }) => ready },
   { name: 'delayed', help: 'Jobs that wait for their time', value: ({ delayed }) => delayed },
@@ -38,7 +38,7 @@ const tubeMetrics: readonly TubeMetric[] = [
 
 export interface ShownTubes {
   readonly tubes: readonly TubeCounts[]
-  /** Those that are not shown, because there would be too many lines. */
+  /** The number of tubes that are omitted because there would be too many lines. */
   readonly omitted: number
 }
 

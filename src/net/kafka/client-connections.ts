@@ -1,4 +1,4 @@
-/** The clients' connections to one thread: how many there may be, which are closed because nothing comes, and what went over them. */
+/** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
@@ -13,16 +13,16 @@ import { Session, type SessionHost } from './session.ts'
 import { SurplusConnections } from './surplus-connections.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 
-/** One read of any connection goes here; frames within it are handled without a copy. */
+/** The size of the read buffer that all connections share. Frames within one read are handled without a copy. */
 const sharedReadBytes = 256 * 1024
-/** Answers of one turn that together are no larger leave as one piece. */
+/** A connection's responses of one turn are joined into one buffer if they total at most this size. */
 const joinedBytesMax = 16 * 1024
-/** A frame that has begun must go on: a client that sends nothing for this long in the middle of one is dropped. */
+/** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
 
 export interface ConnectionOptions extends ConnectionCapacity {
   readonly limits: ConnectionLimits
-  /** Connections above `connectionsMax` that are kept open for HTTP. */
+  /** How many connections above `connectionsMax` are kept open for HTTP. */
   readonly surplusMax: number
   readonly idleMs: number
   readonly requestMemoryBytes: number
@@ -32,7 +32,7 @@ export interface ConnectionParts {
   readonly gateway: Gateway
   readonly metrics: MetricRow
   readonly logger: Logger
-  /** In place of the system's. */
+  /** Replaces Node's sockets. */
   readonly sockets?: ClientSockets
 }
 
@@ -68,7 +68,7 @@ export class ClientConnections {
     return this.#sessions.size
   }
 
-  /** Requests that are under way. */
+  /** The number of requests in flight. */
   get openExchanges (): number {
     let count = 0
     for (const session of this.#sessions) count += session.openExchanges
@@ -84,7 +84,7 @@ export class ClientConnections {
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
   }
 
-  /** Closes a connection that comes while the broker stops. */
+  /** Closes a connection that arrives while the broker is stopping. */
   turnAway (handle: unknown, remote: string): void {
     this.#open(this.#host, handle, remote).connection.destroy(stopReason)
   }
@@ -115,7 +115,7 @@ export class ClientConnections {
     logClosed(this.#warnings, connection, now, 'connection closed')
   }
 
-  /** Reads nothing more from any of them, and lets nobody wait who need not. */
+  /** Stops reading from all connections, and tells waiting requests to respond now if they can. */
   pause (): void {
     for (const session of this.#sessions) {
       session.connection.pause()
@@ -123,12 +123,12 @@ export class ClientConnections {
     }
   }
 
-  /** Closes all, behind the answers that were encoded. */
+  /** Closes all connections after the responses that are already encoded. */
   end (): void {
     for (const { connection } of this.#sessions) connection.end(stopReason)
   }
 
-  /** Closes connections over which nothing comes, or a request too slowly. */
+  /** Closes the connections that are idle or that send a request too slowly. */
   sweep (now: number, elapsedMs: number): void {
     for (const { connection } of this.#sessions) {
       if (this.#countTraffic(connection) > 0) connection.lastActiveMs = now
@@ -140,7 +140,7 @@ export class ClientConnections {
     }
   }
 
-  /** Returns the bytes that came and went since the last look. */
+  /** Adds the traffic since the last call to the metrics, and returns its total in bytes. */
   #countTraffic (connection: Connection): number {
     const { read, written } = connection.takeTraffic()
     this.#parts.metrics.add(metrics.bytesIn, read)

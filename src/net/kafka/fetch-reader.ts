@@ -1,10 +1,10 @@
-/** What the network part needs of the log: bytes of segment files, read on the thread that sends them. */
+/** The network layer's interface to the log: it reads segment files on the thread that sends the bytes. */
 import type { Fetched, ListedOffset } from '../../actors/partition/messages.ts'
 
 type ReadPlan = NonNullable<Fetched['plan']>
 type TimestampPlan = NonNullable<ListedOffset['plan']>
 
-/** Lent memory. `bytes` stays as it is until `release`, which is called exactly once. */
+/** Lent memory. `bytes` does not change until `release`, which must be called exactly once. */
 export interface ReadLease {
   readonly bytes: Uint8Array
   release(): void
@@ -12,9 +12,9 @@ export interface ReadLease {
 
 export interface FetchReader {
   /**
-   * Reads whole batches from the one that holds the plan's offset on, up to `bytesMax`; a first batch that is larger
-   * comes whole if `minOneBatch`. Short of memory it reads less, but never waits for a lease to come back.
-   * `done` may be called before this returns.
+   * Reads up to `bytesMax` of whole batches, starting with the batch that holds the plan's offset. If `minOneBatch` is
+   * set, the first batch is returned even if it is larger. When memory is short, this reads less and never waits for a
+   * lease to be released. `done` may be called before this returns.
    */
   read(
     directory: string,
@@ -23,9 +23,9 @@ export interface FetchReader {
     minOneBatch: boolean,
     done: (error: Error | undefined, lease: ReadLease | undefined) => void
   ): void
-  /** Copies borrowed bytes into memory that may be kept until released; undefined while there is none to spare. */
+  /** Copies borrowed bytes into a lease, or returns undefined if no memory is free. */
   copy(bytes: Uint8Array): ReadLease | undefined
-  /** Closes what is open of a folder whose partition is gone. */
+  /** Closes the open files in the folder of a deleted partition. */
   forget(directory: string): void
   /** Searches for the record that the plan describes. `found` is undefined when there is none. */
   findTimestamp(

@@ -1,6 +1,6 @@
 /**
- * What a client that fetches over and over has asked for, so that its requests name only what changed and its answers
- * only what is new. One per connection: a client that reconnects starts a new one.
+ * An incremental fetch session. It remembers which partitions a client fetches, so that requests and responses list
+ * only what has changed. There is one session per connection, so a client that reconnects starts a new one.
  *
  * Source: KIP-227.
  */
@@ -9,11 +9,11 @@ import type { fetch } from '../../protocol/apis/fetch.ts'
 
 type Request = RequestOf<typeof fetch>
 
-/** Partitions that one client may fetch from. */
+/** The most partitions in one fetch session. */
 export const sessionPartitionsMax = 100_000
 const epochMax = 2 ** 31 - 1
 
-/** A partition that a client fetches, named as the client named it. */
+/** A partition that a client fetches, with the topic name or id that the client used. */
 export interface FetchTarget {
   readonly topic: string
   readonly topicId: string
@@ -21,14 +21,14 @@ export interface FetchTarget {
   offset: number
   bytesMax: number
   leaderEpoch: number
-  /** Of the last record that the client has, -1 where it does not say. */
+  /** The leader epoch of the last record that the client has; -1 if the client does not send it. */
   lastFetchedEpoch: number
-  /** What the client was last told, -1 for nothing yet: an answer without news is left out. */
+  /** The offsets last sent to the client; -1 before the first response. Unchanged partitions are omitted. */
   sentHighWatermark: number
   sentLogStartOffset: number
 }
 
-/** Each partition once, in the order of their first mention; what is said of one last counts. */
+/** Returns each partition once, in order of first occurrence. If a partition is repeated, its last values count. */
 export function fetchTargets (topics: Request['topics']): Map<string, FetchTarget> {
   const targets = new Map<string, FetchTarget>()
   for (const { name, topicId, partitions } of topics) {
@@ -53,16 +53,16 @@ export class FetchSession {
   readonly id: number
   /** The epoch that the client's next request must have. */
   epoch = 1
-  /** In the order in which they are served: one that has just been given data goes to the end. */
+  /** The partitions in serving order. A partition that has just returned data moves to the end. */
   readonly #targets: Map<string, FetchTarget>
 
-  /** @param targets  become the session's own */
+  /** @param targets  owned by the session from now on */
   constructor (id: number, targets: Map<string, FetchTarget>) {
     this.id = id
     this.#targets = targets
   }
 
-  /** Takes in an incremental request. */
+  /** Applies an incremental request. */
   update ({ topics, forgottenTopics }: Request): void {
     for (const [key, target] of fetchTargets(topics)) {
       const known = this.#targets.get(key)
@@ -85,7 +85,7 @@ export class FetchSession {
     return [...this.#targets.values()]
   }
 
-  /** Puts a partition that was given data behind the others, so that a busy one does not starve them. */
+  /** Moves a partition that returned data to the end, so that a busy partition does not starve the others. */
   rotate (target: FetchTarget): void {
     const key = keyOf(target.topic, target.topicId, target.index)
     if (this.#targets.size > 1 && this.#targets.delete(key)) this.#targets.set(key, target)

@@ -1,11 +1,12 @@
 /**
- * The clients of one thread that speak Kafka's protocol: decodes their frames and gives each request to its handler.
+ * Serves the Kafka clients of one thread: decodes their frames and passes each request to its handler.
  *
  * ```
- *  socket -> Connection -> handleFrame -> routes -> Gateway ... response -> Exchange -> Session (order) -> flush at turn end
+ *  socket -> Connection -> handleFrame -> routes -> Gateway
+ *     ... response -> Exchange -> Session (order) -> flush at turn end
  * ```
- * Frames are handled in place: a handler must be done with the frame's bytes, or have handed them to an actor that copies
- * what it keeps, when it returns.
+ * Frames are handled in place. When a handler returns, it must be done with the frame's bytes, or have handed them to
+ * an actor that copies what it keeps.
  */
 import { errorClass, ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
@@ -39,7 +40,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly reader: FetchReader
   readonly metrics: MetricRow
   readonly connections: ClientConnections
-  /** Counts produce and fetch requests: as long as they come, clients work with this broker. */
+  /** Counts produce and fetch requests. A stopping broker watches it to see whether clients still use this broker. */
   recordRequests = 0
 
   readonly #http: HttpPort
@@ -57,7 +58,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.#http = parts.http
   }
 
-  /** Open files of a deleted partition would keep its space on the disk. */
+  /** Closes the topic's files, because open files would keep the disk space of its partitions allocated. */
   topicDeleted (id: TopicId): void {
     const count = this.metadata.byId(id)?.partitions.length ?? 0
     for (let index = 0; index < count; index++) this.reader.forget(this.options.partitionDirectory(id, index))
@@ -67,11 +68,12 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   // ---- connections
 
   /**
-   * Takes a socket that was accepted.
-   * @param ofThread  it came to the address of this thread alone
+   * Starts a session on an accepted socket.
+   * @param ofThread  whether the client connected to this thread's own address
    */
   accept (handle: unknown, remote: string, ofThread = false): void {
-    // This begins a turn: an idle thread's time is seconds old, and coordinators judge requests by a connection's age.
+    // Begin a turn to refresh the time. An idle thread's time can be seconds old, and transaction coordinators judge
+    // requests by the age of their connection.
     this.gateway.turnEnd()
     if (this.#closing) this.connections.turnAway(handle, remote)
     else this.connections.accept(handle, remote, this.gateway.now, ofThread ? this.options.threads : undefined)
@@ -85,7 +87,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.connections.end()
   }
 
-  /** No further requests: what is under way is answered. */
+  /** Stops accepting requests. Requests in flight still get their responses. */
   quiesce (): void {
     this.#closing = true
     this.connections.pause()
@@ -134,7 +136,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     return true
   }
 
-  /** A client's first question: in a version that nobody knows yet it is answered in version 0, so that the client can ask again. */
+  /**
+   * Handles ApiVersions, a client's first request. An unsupported version gets a response in version 0, so that the
+   * client can retry with a supported one.
+   */
   #respondWithVersions (session: Session, { apiVersion, correlationId, codec }: RequestHeader, frame: Reader): boolean {
     const api: AnyApi = apis.apiVersions
     const known = api.serves(apiVersion)

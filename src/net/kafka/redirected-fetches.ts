@@ -1,16 +1,17 @@
 /**
- * For which partitions a client was sent to another replica, and when. One that is back soon could not read there: its offset may be
- * below that replica's log start, as each removes old segments by itself. It reads here then, or it would go to and fro for ever.
+ * Remembers when a client was redirected to a follower, by partition. A client that returns soon could not read there:
+ * its offset may be below the follower's log start, because each replica removes old segments independently. The leader
+ * then serves the client, which would otherwise bounce between the two for ever.
  */
 const stayMs = 60_000
-/** Of one client; the one sent longest ago is forgotten. */
+/** The most partitions remembered for one client. The oldest redirect is forgotten first. */
 const partitionsMax = 10_000
 
 export class RedirectedFetches {
-  /** In the order of their moments. */
+  /** The time of each redirect, oldest first. */
   readonly #sentAt = new Map<string, number>()
 
-  /** Whether the client may be sent away now; if so, it counts as sent. */
+  /** Returns whether the client may be redirected now, and if so records the redirect. */
   sends (partition: string, now: number): boolean {
     const sentAt = this.#sentAt.get(partition)
     if (sentAt !== undefined && now - sentAt < stayMs) return false

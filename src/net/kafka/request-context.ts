@@ -1,4 +1,4 @@
-/** What the handler of a client's request may use. The Kafka server provides it. */
+/** The context that the Kafka server provides to request handlers. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
@@ -13,45 +13,47 @@ import type { ThreadAddresses } from './thread-addresses.ts'
 export interface BrokerIdentity {
   readonly nodeId: number
   readonly clusterId: string
-  /** Where clients are told to connect. */
+  /** The advertised address, to which clients connect. */
   readonly host: string
   readonly port: number
 }
 
-/** Settings of the broker that answers depend on. */
+/** The broker settings that responses depend on. */
 export interface RequestOptions {
   readonly broker: BrokerIdentity
   readonly autoCreateTopics: boolean
-  /** Settings of a client's new topic that its creator does not choose. */
+  /** The settings that a new topic gets unless the client that creates it sets them. */
   readonly topicDefaults?: Readonly<Record<string, string>>
-  /** Returns a batch as a topic with this `compression.type` is to store it. Left out: as it came. */
+  /** Returns a batch compressed for a topic with this `compression.type`. If absent, batches are stored unchanged. */
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
-  /** What DescribeConfigs says of the broker, and of a topic that does not say otherwise; by name. */
+  /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */
   readonly brokerSettings: ReadonlyMap<string, DescribedSetting>
   readonly topicMetrics?: TopicMetrics
-  /** Left out: clients see no threads. */
+  /** If absent, threads are not advertised to clients. */
   readonly threads?: ThreadAddresses | undefined
   /** The folder of a partition's log. */
   readonly partitionDirectory: (topic: TopicId, index: number) => string
-  /** Followers answer fetches of clients that say where they stand, and the leader sends those to the replicas of their rack. */
+  /**
+   * Whether followers serve fetches that name a rack, and the leader redirects such clients to their rack's replica.
+   */
   readonly enableFollowerRead?: boolean
-  /** The levels of features that this program can work with, where a test wants others than there are. */
+  /** Overrides the range of feature levels that this broker supports, for tests. */
   readonly features?: FeatureRange
-  /** Wall clock, milliseconds. Left out: answers have no times of day. */
+  /** Returns the wall-clock time in milliseconds. If absent, responses contain no timestamps from it. */
   readonly wallMs?: () => number
 }
 
 export interface RequestContext {
   readonly options: RequestOptions
   readonly gateway: Gateway
-  /** The gateway's, which nearly every handler reads. */
+  /** The gateway's metadata, which nearly every handler reads. */
   readonly metadata: MetadataCache
   readonly reader: FetchReader
   readonly metrics: MetricRow
 
   nextFetchSessionId(): number
-  /** Counts an answer to a client: how long it took. */
+  /** Records the latency of a response. */
   countLatency(histogram: Metric, exchange: Exchange): void
-  /** Counts an answer to a client with this error. */
+  /** Counts an error in a response. */
   countError(errorCode: number): void
 }

@@ -1,4 +1,7 @@
-/** Which function serves each API. What stands here is what ApiVersions offers; a handler returns false to be offered the request again later. */
+/**
+ * The handler of each API. ApiVersions derives its list from this table. A handler returns false to be offered the
+ * request again later.
+ */
 import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange } from './session.ts'
@@ -64,7 +67,7 @@ export type Handler<Name extends ApiName> = (
   context: RequestContext
 ) => boolean
 
-/** ApiVersions is answered by the server itself: it may come in a version that nobody knows. */
+/** The server handles ApiVersions itself, because that request may come in an unsupported version. */
 export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
   produce: handleProduce,
   fetch: handleFetch,

@@ -1,4 +1,4 @@
-/** What the broker keeps of one connected client: its connection, its requests in order, its fetch session. */
+/** The state of one connected Kafka client: its connection, its requests in order, and its fetch session. */
 import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
@@ -9,15 +9,21 @@ import type { FetchSession } from './fetch-session.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 
-/** Requests of one client that may be under way; above it the client's socket is not read. A power of two. */
+/** The most requests that one client may have in flight; above it, the socket is not read. A power of two. */
 const exchangesMax = 128
-/** Fetches of one client that are under way or whose answer has not left: each may hold megabytes, read or not. */
+/**
+ * The most fetches of one client that are in flight or have an unsent response. Each may hold megabytes, whether or not
+ * the client reads it.
+ */
 const fetchesMax = 2
 
-/** Loses its place in an answer with tagged fields inside. It asks for the versions on one of its connections only. */
+/**
+ * This client library misparses responses with nested tagged fields. It sends ApiVersions on only one of its
+ * connections.
+ */
 const softwareWithoutTags = 'platformatic-kafka'
 
-/** Who serves the requests of all sessions of a thread. */
+/** The server that handles the requests of all sessions of a thread. */
 export interface SessionHost {
   /** As {@link ConnectionOwner.handleFrame}. */
   handleFrame(session: Session, bytes: Uint8Array, start: number, end: number): boolean
@@ -40,16 +46,18 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   clientId: string | null = null
   /** Monotonic milliseconds. */
   openedAt = 0
-  /** The client has said on this connection what software it is, and can be told of new leaders in tagged fields. */
+  /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
   takesHints = false
-  /** Set if the client came to the address of this thread alone: what runs on others it is to ask there. */
+  /**
+   * Set if the client connected to this thread's own address. It is then redirected for partitions on other threads.
+   */
   thread: ThreadAddresses | undefined
-  /** The first frame not yet taken waits for credit of its targets, or for room in what all clients of the thread may have under way. */
+  /** Whether the next frame waits for credit from its targets, or for capacity under the thread's in-flight limits. */
   waitsToBegin = false
 
   /**
-   * @param writer  of the thread: it is empty between flushes
-   * @param open    makes the connection that this session owns
+   * @param writer  shared by the sessions of the thread, and empty between flushes
+   * @param open    creates the connection that this session owns
    */
   constructor (host: SessionHost, gateway: Gateway, writer: Writer, open: (owner: ConnectionOwner) => Connection) {
     this.#host = host
@@ -58,7 +66,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.connection = open(this)
   }
 
-  /** @param software  as ApiVersions says it, '' where it does not */
+  /** @param software  the client software name from ApiVersions, or '' if there is none */
   introduce (software: string): void {
     this.takesHints = software !== '' && software !== softwareWithoutTags
   }
@@ -73,7 +81,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   handleClosed (): void {
     this.#host.handleClosed(this)
-    // Answers that come later find nobody.
+    // Release the finished exchanges and abandon the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
       if (exchange.done) exchange.work?.release()
       else exchange.work?.abandoned()
@@ -93,7 +101,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return false
   }
 
-  /** As {@link admits}, for one more fetch; it lasts until {@link fetchEnded}. */
+  /** As {@link admits}, for one more fetch. The fetch counts until {@link fetchEnded}. */
   beginFetch (): boolean {
     if (this.#fetches === fetchesMax) {
       this.#stalled = true
@@ -103,13 +111,16 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return true
   }
 
-  /** A fetch's answer has left, or never will. */
+  /** Called when a fetch response has been sent or never will be. */
   fetchEnded (): void {
     this.#fetches--
     this.#resume()
   }
 
-  /** An answer is much larger than its request: no further one begins before it has left, or counts as unsent. */
+  /**
+   * Holds back further requests until a response that is much larger than its request has been written to the socket,
+   * where it counts towards the limit for unsent bytes.
+   */
   holdForLargeResponse (): void {
     this.#largeResponse = true
   }
@@ -118,23 +129,23 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return this.#exchanges.count
   }
 
-  /** The broker stops: the request that others wait behind is to wait no longer. */
+  /** Tells the oldest request, which the others wait behind, to stop waiting because the broker is stopping. */
   stopWaiting (): void {
     this.#exchanges.peek()?.work?.stopWaiting?.()
   }
 
-  /** Takes a request that was admitted. It may have its answer already. */
+  /** Queues an admitted request, which may already have its response. */
   begin (exchange: Exchange): void {
     this.#exchanges.push(exchange)
     this.advance()
   }
 
-  /** An exchange is done: if its turn has come, its answer leaves at the end of this turn. */
+  /** Called when an exchange is done. If the oldest exchange is done, its response is sent at the end of this turn. */
   advance (): void {
     if (this.#exchanges.peek()?.done === true) this.handleDirty()
   }
 
-  /** Writes every answer whose turn has come, in a row, and hands them to the socket. */
+  /** Encodes the completed responses at the head of the queue and writes them to the socket. */
   flush (): void {
     const { connection } = this
     for (let exchange; (exchange = this.#exchanges.peek()) !== undefined && exchange.done; this.#exchanges.shift()) {
@@ -147,16 +158,16 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
     const written = this.#writer.finish()
     for (let i = 0; i < written.length; i++) connection.write(written[i]!)
-    // From here on lenders are told, and requests that waited are handled: what they answer wants a flush of its own.
+    // The calls below release lenders and handle waiting requests, whose responses need another flush.
     this.#dirty = false
-    // A large answer is the last one in line.
+    // A large response is always the last in the queue, so it has been written when the queue is empty.
     if (this.#exchanges.count === 0) this.#largeResponse = false
-    // Most often the kernel takes all of it within the call, and the same memory holds the next answers.
+    // The kernel usually accepts all bytes within the call, so the next responses can reuse the memory.
     if (connection.flush()) this.#writer.takeBack(written)
     this.#resume()
   }
 
-  /** Ends the connection behind the answers whose turn has come. `reason` is for the log. */
+  /** Ends the connection after the responses that can be sent now. `reason` is for the log. */
   end (reason: string): void {
     this.flush()
     this.connection.end(reason)
@@ -169,15 +180,15 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   }
 }
 
-/** Work behind an exchange that lends memory to the answer, or waits for others before there is one. */
+/** The handler's state for an exchange that lends memory to its response or waits for actors. */
 export interface Work extends Lender {
-  /** The client has left before there is an answer: what only waits can stop. */
+  /** Called when the client disconnects before the response is ready, so that any waiting can stop. */
   abandoned(): void
-  /** The broker stops: what only waits answers now. */
+  /** Called when the broker is stopping: a request that is only waiting must respond now. */
   stopWaiting?(): void
 }
 
-/** One request of a client and its response. Responses leave in the order of the requests, however they complete. */
+/** One request of a client and its response. Responses are sent in request order, whatever order they complete in. */
 export class Exchange {
   readonly session: Session
   readonly api: AnyApi
@@ -185,13 +196,13 @@ export class Exchange {
   readonly correlationId: number
   /** Monotonic milliseconds when the request was read. */
   readonly startedAt: number
-  /** The answer's fields, once there is one. */
+  /** The fields of the response, once there is one. */
   response: unknown
-  /** Ready to be written, or to be passed over. */
+  /** Whether the exchange is ready to be written, or to be skipped if it is silent. */
   done = false
-  /** A request that wants no answer (acks 0). */
+  /** Whether the request gets no response (acks=0). */
   silent = false
-  /** Set by work that needs to know how its exchange ends. */
+  /** Set by a handler that needs to know how the exchange ends. */
   work: Work | undefined
 
   constructor (session: Session, api: AnyApi, version: number, correlationId: number, startedAt: number) {
@@ -202,7 +213,7 @@ export class Exchange {
     this.startedAt = startedAt
   }
 
-  /** Ends the exchange with an answer. */
+  /** Completes the exchange with a response. */
   respond (response: unknown): void {
     if (this.session.connection.closed) {
       this.work?.release()
@@ -213,7 +224,7 @@ export class Exchange {
     this.session.advance()
   }
 
-  /** Ends the exchange without an answer. */
+  /** Completes the exchange without a response. */
   pass (): void {
     this.silent = true
     this.done = true

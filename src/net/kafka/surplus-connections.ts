@@ -1,17 +1,18 @@
 /**
- * Connections above the limit. They may still send an HTTP request, because health checks matter most when a broker is full. The
- * first Kafka request closes such a connection. When there are too many, the oldest one that has sent nothing is closed.
+ * Connections above the limit. They may still send an HTTP request, because health checks matter most when a broker is
+ * full. The first Kafka request closes such a connection. When there are too many, the oldest one that has sent nothing
+ * is closed.
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { Session, SessionHost } from './session.ts'
 
-/** Refused connections are logged at most this often. */
+/** Rejected connections are logged at most this often. */
 const quietMs = 10_000
 
 export interface SurplusOptions {
   readonly host: SessionHost
-  /** How many may be open at a time. */
+  /** The most surplus connections that may be open at a time. */
   readonly countMax: number
   readonly metrics: MetricRow
   readonly logger: Logger

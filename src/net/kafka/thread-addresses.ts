@@ -1,13 +1,14 @@
 /**
- * Addresses of single threads. Clients see each thread of a broker as one more broker, which leads the partitions that run there, so they connect
- * to the right thread and no request has to hop.
+ * Gives each thread its own address. Clients see each thread of a broker as one more broker, which leads the partitions
+ * that run on that thread. They therefore connect to the right thread, and no request has to cross threads.
  *
  * ```
- *  id 1        the broker's port   any thread: the first connection, groups, transactions, the controller; it holds the replicas
+ *  id 1        the broker's port   any thread: bootstrap, groups, transactions, the controller; listed as the replica
  *  id 1000001  thread 0's port     produces and fetches of the partitions on thread 0
  *  id 2000001  thread 1's port     …
  * ```
- * Only Metadata and its hints, by which clients find leaders, name threads. What tools read (DescribeCluster, replicas) names brokers.
+ * Only Metadata and leader hints, by which clients find leaders, name threads. DescribeCluster and the replica lists,
+ * which tools read, name brokers.
  */
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -21,22 +22,27 @@ export class ThreadAddresses {
   readonly #threadOf: (actor: ActorId) => number
 
   /**
-   * @param self      the thread that these answers come from
-   * @param threadOf  where an actor of this broker runs at this moment
+   * @param self      the index of this thread
+   * @param threadOf  returns the thread on which a local actor currently runs
    */
   constructor (self: number, threadOf: (actor: ActorId) => number) {
     this.#self = self
     this.#threadOf = threadOf
   }
 
-  /** The threads of all brokers, as far as they have addresses: clients know only those nodes that the newest answer names. */
+  /**
+   * Returns the threads with their own address, of all live brokers. Clients forget any node that the latest Metadata
+   * response omits.
+   */
   nodes ({ live }: MetadataCache): ClientNode[] {
     return live.flatMap(({ nodeId, host, rack, threadPorts = [] }) =>
       threadPorts.map((port, thread) => ({ nodeId: threadNodeId(nodeId, thread), host, port, rack }))
     )
   }
 
-  /** The id under which clients find a partition's leader. Undefined: its thread is not known, or has no address. */
+  /**
+   * Returns the node id of the thread that leads a partition, or undefined if the thread is unknown or has no address.
+   */
   leaderOf (partition: PartitionImage, metadata: MetadataCache): number | undefined {
     const { leader, actor } = partition
     const thread = leader === metadata.cluster.self && actor !== noActor ? this.#threadOf(actor) : partition.thread

@@ -1,12 +1,12 @@
 /**
- * Frames between brokers, see docs/reference/protocol.md, "Between brokers": a header like that of a client's request, in both directions,
- * and a body by key.
+ * The frames between brokers; see docs/reference/protocol.md, "Between brokers". In both directions a frame has a
+ * header like that of a client's request, and a body that depends on the key.
  *
  * ```
- *  length:int32  key:int16  version:int16  correlation:int32  body …         all big-endian, the length counts what follows it
+ *  length:int32  key:int16  version:int16  correlation:int32  body …     big-endian; the length excludes itself
  * ```
- * What opens a connection (hello, discover, join) and its answers keep their layout for ever: brokers of all versions must be able
- * to tell each other that they do not understand each other.
+ * The frames that open a connection (hello, discover, join) and their responses never change their layout, so that
+ * brokers of any two versions can report a version mismatch to each other.
  */
 import type { MemberId } from '../../base/domain/ids.ts'
 import { peerRejectionReasons } from '../../base/metrics/metrics.ts'
@@ -29,23 +29,23 @@ export const FrameKey = {
   response: 20011
 } as const
 
-/** Of what opens a connection. What is behind the hello has those of `protocolRange` in base/versions.ts. */
+/** The version of the frames that open a connection. Frames after the hello use `protocolRange` of base/versions.ts. */
 const openingVersion = 0
 
 export const lengthBytes = 4
-/** Key, version, correlation. */
+/** The size of the key, version and correlation. */
 export const headerBytes = 8
-/** Length and header. */
+/** The size of the length and the header. */
 export const prefixBytes = lengthBytes + headerBytes
-/** Largest frame, without its length, from somebody who has not been welcomed. */
+/** The maximum frame size, without the length, on a connection that has not been welcomed. */
 export const openingBytesMax = 64 * 1024
-/** Largest answer to somebody who is not a peer yet. */
+/** The maximum size of a response to a broker that is not a peer yet. */
 export const responseBytesMax = 4 * 1024 * 1024
 
 /** 'RMQP' */
 const magic = 0x524d5150
 
-/** Why a connection, or what was asked over it, is refused. The numbers are for ever. */
+/** Why a connection or a request on it is rejected. The numbers are part of the protocol and must never change. */
 export const RejectReason = {
   malformed: 1,
   version: 2,
@@ -56,10 +56,10 @@ export const RejectReason = {
   late: 7
 } as const
 export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
-/** By number. */
+/** The names of the reasons, indexed by number. */
 export const rejectReasonNames: readonly string[] = peerRejectionReasons
 
-/** What a connection is for. */
+/** The purpose of a connection: Raft, controller and partition messages (bulk), or liveness beats. */
 export const Purpose = { bulk: 1, beat: 2 } as const
 export type Purpose = (typeof Purpose)[keyof typeof Purpose]
 
@@ -70,15 +70,15 @@ export interface Hello {
   readonly from: MemberId
   readonly nodeName: string
   readonly directoryId: string
-  /** Who is meant: an address may belong to somebody else by now. */
+  /** The intended receiver. The address may belong to another member by now. */
   readonly to: MemberId
   readonly purpose: Purpose
-  /** The sender's thread: its next connection of the same purpose takes the place of this one. */
+  /** The sender's thread. That thread's next connection with the same purpose replaces this one. */
   readonly thread: number
 }
 
 export interface Welcome {
-  /** What is spoken from here on. */
+  /** The protocol version of all later frames. */
   readonly version: number
   readonly member: MemberId
 }
@@ -94,12 +94,15 @@ export interface FrameHeader {
   readonly correlation: number
 }
 
-/** @throws ProtocolError  the frame ends before its header does */
+/** @throws ProtocolError  if the frame is shorter than its header */
 export function readHeader (reader: Reader): FrameHeader {
   return { key: reader.int16(), version: reader.int16(), correlation: reader.int32() }
 }
 
-/** @returns undefined: the frame is not of this protocol. @throws ProtocolError  it is malformed */
+/**
+ * @returns undefined if the frame belongs to another protocol
+ * @throws ProtocolError  if the frame is malformed
+ */
 export function readHello (reader: Reader): Hello | undefined {
   if (reader.int32() !== magic) return undefined
   const hello = {
@@ -113,7 +116,7 @@ export function readHello (reader: Reader): Hello | undefined {
     purpose: reader.int8() as Purpose,
     thread: reader.int16()
   }
-  // What a later version has behind the thread is not looked at.
+  // Fields that a later version adds after `thread` are ignored.
   return hello
 }
 
@@ -154,16 +157,19 @@ export function rejectionFrame (correlation: number, { code, reason }: Rejection
   })
 }
 
-/** Of a whole beat, its length field included. */
+/** The size of a beat frame, including its length field. */
 export const beatBytes = prefixBytes + 8
 
-/** `incarnation`: of the process that sends it. Sent by who made the connection, and sent back with the other one's. */
+/**
+ * Writes a beat with the `incarnation` of the sending process. The side that opened the connection sends beats, and the
+ * other side responds to each with its own incarnation.
+ */
 export function writeBeat (view: DataView, offset: number, version: number, incarnation: number): void {
   writePrefix(view, offset, beatBytes, FrameKey.beat, version)
   view.setBigInt64(offset + prefixBytes, BigInt(incarnation))
 }
 
-/** An answer has the correlation id of what it answers. */
+/** Builds the response to a beat, with that beat's correlation id. */
 export function beatFrame (version: number, correlation: number, incarnation: number): Uint8Array {
   const bytes = new Uint8Array(beatBytes)
   const view = new DataView(bytes.buffer)
@@ -172,7 +178,7 @@ export function beatFrame (version: number, correlation: number, incarnation: nu
   return bytes
 }
 
-/** A frame whose body is MessagePack, or nothing. */
+/** Builds a frame whose body is MessagePack, or empty. */
 export function packedFrame (key: number, correlation: number, body: object | undefined): Uint8Array {
   return frame(key, openingVersion, correlation, writer => {
     if (body !== undefined) writer.splice(encode(body))
@@ -191,7 +197,7 @@ function frame (key: number, version: number, correlation: number, write: (write
   return parts.length === 1 ? parts[0]! : new Uint8Array(Buffer.concat(parts))
 }
 
-/** Length and header in place, for frames that are written where they leave from. */
+/** Writes the length and header in place, for frames that are encoded directly into the send buffer. */
 export function writePrefix (view: DataView, offset: number, frameBytes: number, key: number, version: number): void {
   view.setInt32(offset, frameBytes - lengthBytes)
   view.setInt16(offset + 4, key)
@@ -199,7 +205,9 @@ export function writePrefix (view: DataView, offset: number, frameBytes: number,
   view.setInt32(offset + 8, 0)
 }
 
-/** Calls back for each frame of what a {@link Transport} was given to send: simulators deliver frames one by one. */
+/**
+ * Calls back for each frame in bytes written to a {@link Transport}, so that simulators can deliver them one by one.
+ */
 export function eachFrame (bytes: Uint8Array, deliver: (start: number, end: number) => void): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at < bytes.length;) {

@@ -1,29 +1,29 @@
 /**
- * Who of the peers is there, judged by their answers to beats. One per broker, on thread 0, which sends a beat to each peer every
- * `beatMs` over a connection of its own; whichever thread of the peer has accepted it sends it back at once. So a peer that is up
- * can be reached and can reach us, and no thread must tell another what it heard.
+ * The failure detector, which judges peers by their responses to beats. Each broker has one, on thread 0, which sends a
+ * beat to each peer every `beatMs` over a dedicated connection. The peer's thread that accepted the connection responds
+ * at once. A peer that is up is therefore reachable in both directions, and threads need not share what they received.
  *
  * ```
- *             first answer                        silent for 500 ms, or gone
+ *             first response                      silent for 500 ms, or gone
  *  unknown ------------------> up --------------------------------------------> down
  *     |                         ^ | another incarnation: down, then up            |
  *     |                         | +--------------------------------               |
  *     |                         +-------------------------------------------------+
- *     +------ silent for 500 ms, or gone: down                      an answer
+ *     +------ silent for 500 ms, or gone: down                      a response
  * ```
  */
 import type { MemberId } from '../../base/domain/ids.ts'
 
-/** Simulations vary it. */
+/** The beat interval. It is mutable so that simulations can vary it. */
 export const livenessPace = { beatMs: 100 }
 export const silentMsMax = 500
-/** A tick that comes so much too late says that this thread stood still: the peers' answers may not have been read yet. */
+/** A tick that is later than this means that this thread stalled, so the peers' responses may still be unread. */
 const lateMsMax = 300
 
 interface Peer {
   up: boolean | undefined
   incarnation: number
-  /** It has answered since the last tick. The time of that is not known to a socket's callback, so the tick says it. */
+  /** Whether the peer has responded since the last tick. A socket callback has no current time, so the tick sets it. */
   heard: boolean
   heardAt: number
 }
@@ -33,18 +33,18 @@ export class Liveness {
   readonly #changed: (member: MemberId, up: boolean) => void
   #tickedAt: number
 
-  /** @param changed  told of each change, also of the first word on a peer */
+  /** @param changed  called on each change, including a peer's first known status */
   constructor (now: number, changed: (member: MemberId, up: boolean) => void) {
     this.#tickedAt = now
     this.#changed = changed
   }
 
-  /** Undefined: nothing is known of it yet. */
+  /** Returns undefined if the peer's status is not known yet. */
   isUp (member: MemberId): boolean | undefined {
     return this.#peers.get(member)?.up
   }
 
-  /** For how long it has not answered, at the last tick. */
+  /** Returns how long the peer had been silent at the last tick. */
   silentMs (member: MemberId): number {
     const peer = this.#peers.get(member)
     return peer === undefined ? 0 : this.#tickedAt - peer.heardAt
@@ -58,7 +58,11 @@ export class Liveness {
     this.#peers.delete(member)
   }
 
-  /** An answer has come. @param incarnation  of the peer's process: another one has forgotten what was sent to the one before */
+  /**
+   * Records a response to a beat.
+   * @param incarnation  identifies the peer's process. After a restart the peer has lost what was sent to it, so it is
+   *   reported as down and then up.
+   */
   heard (member: MemberId, incarnation: number): void {
     const peer = this.#peers.get(member)
     if (peer === undefined) return
@@ -69,13 +73,13 @@ export class Liveness {
     this.#set(member, peer, true)
   }
 
-  /** Its connection ended, and nobody is there to make another one to. */
+  /** Marks a peer as down at once, because a connection attempt showed that it is not at its address. */
   gone (member: MemberId): void {
     const peer = this.#peers.get(member)
     if (peer !== undefined && peer.up !== false) this.#set(member, peer, false)
   }
 
-  /** Every `beatMs`, as far as the thread can. */
+  /** Marks silent peers as down. Called every `beatMs`, or later if the thread is busy. */
   tick (now: number): void {
     const hasStalled = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
     this.#tickedAt = now

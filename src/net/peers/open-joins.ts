@@ -1,15 +1,15 @@
-/** Who wants to become a member of the cluster and waits for the controller's word, over connections of one thread. */
+/** The join requests that arrived on this thread's connections and wait for the controller's decision. */
 import type { BrokerRegistration, Join } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply, Undeliverable } from '../../runtime/actor.ts'
 import { RejectReason } from './frames.ts'
 import type { Incoming } from './reception.ts'
 
-/** A leader must be found, and write. */
+/** The timeout of a join, which may have to wait for an election and a commit. */
 const joinMs = 30_000
 const joinsMax = 64
 
-/** `correlation` is the caller's. */
+/** `correlation` is the one that the joining broker chose. */
 interface OpenJoin {
   readonly from: Incoming
   readonly correlation: number
@@ -18,19 +18,19 @@ interface OpenJoin {
 export class OpenJoins {
   readonly #open = new Map<number, OpenJoin>()
 
-  /** Asks the controller. Each question is answered once, or refused. */
+  /** Forwards a join to the controller. Each join gets exactly one response or rejection. */
   ask (from: Incoming, correlation: number, body: object, controller: ActorId, out: Outbox): void {
     if (this.#open.size >= joinsMax) {
       return from.reject(correlation, RejectReason.full, `${joinsMax} others are joining`)
     }
-    // The controller checks what a stranger says.
+    // The body is untrusted; the controller validates it.
     this.#open.set(out.ask<Join>(controller, { kind: 'join', body: body as BrokerRegistration }, joinMs), {
       from,
       correlation
     })
   }
 
-  /** The controller's answer, whatever it is, goes back as it is but for the correlation, which was ours. */
+  /** Sends the controller's reply to the joining broker, unchanged except for the correlation. */
   respond (reply: Reply): void {
     const join = this.#open.get(reply.correlation)
     if (join === undefined) return

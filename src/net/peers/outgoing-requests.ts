@@ -1,8 +1,8 @@
 /**
- * Questions of this thread's actors to partitions on other brokers, until each has its answer or there will be none.
+ * The requests in flight from this thread's actors to partitions on other brokers.
  *
- * A question is sent once: who does not know what became of it asks anew, or does not. It ends with `undeliverable` at once when it
- * cannot be sent, and later when its peer or the connection to it is lost, or its time is up.
+ * A request is sent at most once, and the requester decides whether to retry after an unknown outcome. A request fails
+ * with `undeliverable` at once if it cannot be sent, or later if the peer or the connection is lost or it times out.
  */
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/domain/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
@@ -18,16 +18,16 @@ import {
 } from '../../runtime/actor.ts'
 import { type RemoteMessage, isValidRemoteMessage, waitMsMax } from './partition-frames.ts'
 
-/** Half of what an actor system can have open: each takes a second place there, for the one who asked the links. */
+/** Half of an actor system's limit, because the local request to the links takes a second slot there. */
 export const outgoingRequestsMax = 32_768
-/** Of all questions that are open: what other brokers may have to hold for this thread. */
+/** The limit for all requests in flight together. It bounds what other brokers may have to hold for this thread. */
 export const openBytesMax = 32 * 1024 * 1024
 
 export interface OutgoingRequestsHost {
   readonly thread: ThreadIndex
   readonly random: RandomSource
   readonly kinds: RemoteKinds
-  /** Sends an `ask` frame. @returns false: it found no connection or no room, or is too large */
+  /** Sends a `request` frame. @returns false if there is no connection or capacity, or the frame is too large */
   send(to: MemberId, group: RaftGroupKey, packed: Uint8Array): boolean
 }
 
@@ -44,9 +44,9 @@ export class OutgoingRequests {
   readonly #host: OutgoingRequestsHost
   readonly #open = new Map<number, Open>()
   #bytes = 0
-  /** Another number for each life of the links; 0: nothing was asked yet. */
+  /** A random number that differs for each incarnation of the links; 0 until the first message. */
   #incarnation = 0
-  /** Of the last message: each has a higher one than all before. */
+  /** The number of the last message. The numbers strictly increase. */
   #number = 0
 
   constructor (host: OutgoingRequestsHost) {
@@ -61,7 +61,7 @@ export class OutgoingRequests {
     const waitMs = Math.min(wanted, waitMsMax)
     const packed = this.#pack(body, waitMs)
     const hasCapacity = this.#open.size < outgoingRequestsMax && this.#bytes + packed.length <= openBytesMax
-    // This reason says that nobody has got the question.
+    // The reason 'mailbox-full' tells the requester that the request was certainly not delivered.
     if (!hasCapacity || !this.#host.send(to, group, packed)) {
       out.tell<Undeliverable>(replyTo, undeliverable(correlation, 'mailbox-full'))
     } else {
@@ -81,7 +81,7 @@ export class OutgoingRequests {
     this.#host.send(to, group, this.#pack(message))
   }
 
-  /** An answer for an earlier life of the links, or to a question that has ended, is dropped. */
+  /** Passes a reply on. A reply to an earlier incarnation of the links, or to a request that has ended, is dropped. */
   onReply ({ incarnation, number, reply }: PartitionReply, out: Outbox): void {
     const open = incarnation === this.#incarnation ? this.#open.get(number) : undefined
     if (open === undefined) return
@@ -90,14 +90,14 @@ export class OutgoingRequests {
     this.#end(number, open, isExpectedReply ? reply : { kind: 'undeliverable', reason: 'dead' }, out)
   }
 
-  /** What was sent to this member may not have arrived, or its answer will not. */
+  /** Fails all requests to this member, because they or their replies may have been lost. */
   lost (member: MemberId, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.to === member) this.#end(number, open, { kind: 'undeliverable', reason: 'restarting' }, out)
     }
   }
 
-  /** Every second or so. */
+  /** Fails the requests that have timed out. Called about once a second. */
   expire (now: number, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.endMs <= now) this.#end(number, open, { kind: 'undeliverable', reason: 'expired' }, out)
@@ -105,7 +105,7 @@ export class OutgoingRequests {
   }
 
   #pack (message: Message, waitMs?: number): Uint8Array {
-    // Among so many numbers no two lives meet.
+    // Random ids make collisions between incarnations negligible.
     while (this.#incarnation === 0) this.#incarnation = uint53(this.#host.random)
     this.#number++
     const plain: Message & Partial<Request> = { ...message, replyTo: undefined, correlation: undefined }

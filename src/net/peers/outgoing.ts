@@ -1,16 +1,16 @@
 /**
- * The connection that this thread makes to a peer, and makes again when it ends, as long as the peer is known.
+ * The connection from this thread to a peer. It reconnects for as long as the peer is known.
  *
  * ```
  *              connect                opened: hello            welcome
  *  waiting ---------------> connecting ---------> greeting -------------> open
- *     ^   after a while,        |                    |                      |
- *     |   or seen alive         | refused, lost,     | refused, lost,       | lost, replaced
+ *     ^   after a back-off,     |                    |                      |
+ *     |   or seen alive         | refused, lost,     | rejected, lost,      | lost, replaced
  *     +-------------------------+--------------------+----------------------+
- *                                  too late             too late
+ *                                  timed out            timed out
  * ```
- * What is sent while it is not open is dropped: until the welcome nobody knows which version to write it in. So is what had not
- * left when a connection ended: nobody knows how much of that has arrived.
+ * Frames are dropped while the connection is not open, because the protocol version is unknown until the welcome.
+ * Unsent frames are also dropped when a connection ends, because it is unknown how many of them arrived.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
@@ -32,12 +32,18 @@ import {
 import { type Chunk, SendQueue, type SendLimits } from './send-queue.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
-/** From the begin of an attempt to the welcome: a peer's thread that stands still has accepted it, another one may do better. */
+/**
+ * The time limit from the start of an attempt to the welcome. A stalled thread of the peer may have accepted the
+ * connection, and a new attempt may reach another thread.
+ */
 const openMsMax = { [Purpose.bulk]: 2000, [Purpose.beat]: 1000 } as const
 const retryBackOff = { firstMs: 50, msMax: 2000 }
-/** A connection that lived this long was a good one: the next attempt counts as the first. */
+/** A connection that stayed open this long resets the back-off. */
 const stableMs = 1000
-/** Hellos in a row without a welcome, one a second. Before the first of them everything had left: no more than a kernel holds is ahead of it. */
+/**
+ * How many hellos in a row, one per second, may go without a welcome. The send queue was empty before the first of
+ * them, so at most the kernel's buffers are ahead of it.
+ */
 const unacknowledgedHellosMax = 30
 
 export interface OutgoingHost {
@@ -47,24 +53,30 @@ export interface OutgoingHost {
   readonly sendLimits: SendLimits
   connect(peer: PeerAddress, handler: FrameHandler): FrameConnection
   hello(peer: PeerAddress, purpose: Purpose): Hello
-  /** Calls `due` after a while, unless it is cancelled. */
+  /** Calls `due` after `delayMs`, unless the timer is cancelled. */
   later(delayMs: number, due: () => void): TimerId
   cancel(timer: TimerId): void
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   nextRandom(): number
   sent(bytes: number): void
   dropped(frames: number): void
   opened(link: Outgoing): void
-  /** Its connection ended, or could not be made. `absent`: nobody who could be this peer is there. Not told of what {@link Outgoing.renew} ends. */
+  /**
+   * Called when the link's connection ended or could not be opened, except after {@link Outgoing.renew}. `absent` means
+   * that the peer is certainly not at its address.
+   */
   lost(link: Outgoing, reason: string, how: { readonly wasOpen: boolean, readonly absent: boolean }): void
-  /** A frame from the other side of an open connection, from behind its header on. @throws ProtocolError  it is malformed */
+  /**
+   * Handles a frame from the peer on an open connection. `body` is positioned after the header.
+   * @throws ProtocolError  if the frame is malformed
+   */
   onResponse(link: Outgoing, key: number, body: Reader): void
 }
 
 export class Outgoing {
   readonly peer: PeerAddress
   readonly purpose: Purpose
-  /** For its owner: it is to be flushed. */
+  /** Set by the owner while the link needs a flush. */
   isDirty = false
   readonly #host: OutgoingHost
   readonly #chunkBytes: number
@@ -84,11 +96,11 @@ export class Outgoing {
     this.#chunkBytes = chunkBytes
   }
 
-  /** Whether it has been welcomed. */
+  /** Whether the peer has welcomed the current connection. */
   get isOpen (): boolean {
     return this.#attempt?.isOpen === true
   }
-  /** Version that is spoken, while it is open. */
+  /** The agreed protocol version, while the link is open. */
   get version (): number {
     return this.#attempt?.version ?? 0
   }
@@ -96,7 +108,7 @@ export class Outgoing {
     return this.#attempt?.openedAt ?? 0
   }
 
-  /** Begins an attempt, unless one is under way. */
+  /** Begins a connection attempt, unless the link is already connecting or open. */
   connect (): void {
     if (this.#closed || this.#attempt !== undefined) return
     if (this.#retry !== undefined) this.#host.cancel(this.#retry)
@@ -104,22 +116,28 @@ export class Outgoing {
     this.#attempt = new Attempt(this, this.#host, this.#chunkBytes)
   }
 
-  /** Makes room for a frame of `bytes`, to be written from `filled - bytes` on. @returns undefined: it is dropped */
+  /**
+   * Reserves space for a frame of `bytes`, which the caller writes at `filled - bytes`.
+   * @returns undefined if the frame must be dropped
+   */
   add (bytes: number): Chunk | undefined {
     return this.#attempt?.add(bytes)
   }
 
-  /** Lets what was added leave, if the connection is there. */
+  /** Sends the queued frames, if the connection is open. */
   flush (): void {
     this.#attempt?.flush()
   }
 
-  /** Every second: a connection that leads nowhere takes small frames for a quarter of an hour, and beats have one of their own. */
+  /**
+   * Checks that the connection still reaches the peer. Called every second: a dead TCP connection accepts small frames
+   * for a quarter of an hour, and beats do not reveal it because they use another connection.
+   */
   check (): void {
     this.#attempt?.check()
   }
 
-  /** Ends the present connection, which may be dead without knowing it, and makes another at once. */
+  /** Ends the current connection, which may be dead without any error, and opens another at once. */
   renew (reason: string): void {
     const attempt = this.#attempt
     if (this.#closed || attempt === undefined || !attempt.isOpen) return
@@ -128,7 +146,7 @@ export class Outgoing {
     this.connect()
   }
 
-  /** Ends it for good. */
+  /** Closes the link permanently. */
   close (reason: string): void {
     this.#closed = true
     if (this.#retry !== undefined) this.#host.cancel(this.#retry)
@@ -136,7 +154,7 @@ export class Outgoing {
     this.#attempt = undefined
   }
 
-  /** Told by its attempt: tries again after a time that grows, and is never the same for two. */
+  /** Called when an attempt ends. Schedules a retry with exponential back-off and jitter. */
   ended (attempt: Attempt, reason: string, absent: boolean): void {
     if (this.#attempt !== attempt) return
     this.#attempt = undefined
@@ -151,7 +169,7 @@ export class Outgoing {
   }
 }
 
-/** One connection of an {@link Outgoing}, from its begin to its end; whatever happens later on it concerns nobody any more. */
+/** One connection of an {@link Outgoing}, from connect to close. Its frames are ignored once the link abandons it. */
 class Attempt implements FrameHandler {
   readonly #queue: SendQueue
   readonly #link: Outgoing
@@ -162,11 +180,14 @@ class Attempt implements FrameHandler {
   version = 0
   isOpen = false
   openedAt = 0
-  /** Its link does not want it any more. */
+  /** Whether the link has abandoned this attempt. */
   #over = false
   #absent = false
   #helloLeft = false
-  /** Hellos since the last welcome; -Infinity: it has never welcomed twice, as older programs do not. */
+  /**
+   * The number of hellos since the last welcome. It is -Infinity until the peer has welcomed a repeated hello, which
+   * older versions never do.
+   */
   #unacknowledgedHellos = -Infinity
 
   constructor (link: Outgoing, host: OutgoingHost, chunkBytes: number) {
@@ -190,11 +211,12 @@ class Attempt implements FrameHandler {
     if (bytes > 0) this.#host.sent(bytes)
   }
 
-  /** Asks whether it still leads to the peer: says hello once more. */
+  /** Probes the connection by sending another hello. */
   check (): void {
     this.flush()
     if (this.#queue.unsentFrames > 0) {
-      // The connection itself notices when nothing of it is taken. Until all is, an answer may be as late as a large frame is long.
+      // The transport detects a peer that reads nothing. While frames are unsent, a welcome can be delayed by as long
+      // as a large frame takes, so the count is reset.
       this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
       return
     }

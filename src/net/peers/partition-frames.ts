@@ -1,6 +1,6 @@
 /**
- * The MessagePack in frames between partitions' askers on one broker and partitions on another. Whoever asks is known by the life of its
- * links, the thread that they run on, and the number that they gave the question.
+ * The MessagePack bodies of the frames between requesters on one broker and partitions on another. A request is
+ * identified by the incarnation of the sender's links (`life`), their thread, and the number that they gave it.
  */
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { integerOf, isAmount, objectOf, type Guard } from '../../base/encoding/guards.ts'
@@ -8,7 +8,7 @@ import { ProtocolError } from '../../protocol/protocol-error.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Message } from '../../runtime/actor.ts'
 
-/** The longest that a question may wait for its answer. */
+/** The longest that a request may wait for its reply. */
 export const waitMsMax = 600_000
 
 export interface Sender {
@@ -17,14 +17,14 @@ export interface Sender {
   readonly thread: number
 }
 
-/** In an `ask` frame, behind the group. */
+/** The body of a `request` frame, after the group. */
 export interface RemoteMessage extends Sender {
-  /** Undefined: it is not answered. */
+  /** Undefined if the message has no reply. */
   readonly waitMs: number | undefined
   readonly message: Message
 }
 
-/** In an `answer` frame; the sender is that of the question. */
+/** The body of a `response` frame. The sender fields are those of the request. */
 export interface RemoteReply extends Sender {
   readonly reply: Message
 }
@@ -39,7 +39,7 @@ const isRemoteMessage = objectOf<RemoteMessage>({
 })
 const isRemoteReply = objectOf<RemoteReply>({ ...sender, reply: isMessage })
 
-/** @throws ProtocolError  it is malformed; what the message says is not looked at */
+/** @throws ProtocolError  if the envelope is malformed; the message inside is not validated */
 export function readRemoteMessage (packed: Uint8Array): RemoteMessage {
   const body = decodeUntrusted(packed)
   if (!isRemoteMessage(body)) throw new ProtocolError('no message for a partition')
@@ -53,8 +53,8 @@ export function readRemoteReply (packed: Uint8Array): RemoteReply {
   return body
 }
 
-/** Whether an actor may get this message of another broker. */
+/** Whether this message from another broker may be delivered to an actor. */
 export function isValidRemoteMessage (message: Message, kinds: RemoteKinds): boolean {
-  // With these it would be answered, or be an answer, where nobody expects that.
+  // With these fields, the message could send a reply to an arbitrary actor, or pass as a reply itself.
   return !('replyTo' in message) && !('correlation' in message) && kinds.get(message.kind)?.isValid(message) === true
 }

@@ -1,6 +1,6 @@
 /**
- * What a broker without a cluster does on the raft port: asks others who they are, answers the same question, and asks a member
- * for a place. Each question has a connection of its own. What comes back is as the other side made it: whoever asked checks it.
+ * The calls that a broker without a cluster makes and serves on the Raft port: it sends and responds to `discover`, and
+ * sends `join` to a member. Each request has its own connection. The caller must validate the responses.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -39,12 +39,15 @@ export class PeerCalls {
     this.#options = options
   }
 
-  /** Asks who listens at `to`. @throws when there was no answer within the time; the message says why */
+  /** Requests the identity of the broker at `to`. @throws if there is no response in time; the message says why */
   async discover (to: HostPort, timeoutMs: number): Promise<unknown> {
     return await this.#call(to, packedFrame(FrameKey.discover, 1, undefined), FrameKey.discovered, timeoutMs)
   }
 
-  /** Asks the cluster, through the member at `to`, for a place in it. @throws as {@link discover}; when the request is too large too */
+  /**
+   * Asks to join the cluster, through the member at `to`.
+   * @throws as {@link discover}, and also if the request is too large
+   */
   async join (to: HostPort, request: object, timeoutMs: number): Promise<unknown> {
     const frame = packedFrame(FrameKey.join, 1, request)
     if (frame.length > openingBytesMax) {
@@ -53,7 +56,10 @@ export class PeerCalls {
     return await this.#call(to, frame, FrameKey.joined, timeoutMs)
   }
 
-  /** Listens for `discover` alone: everything else is refused as not available yet. @throws the system's error when it cannot listen */
+  /**
+   * Listens and serves only `discover`. Everything else is rejected as not available yet.
+   * @throws the system's error if the port cannot be bound
+   */
   async listen (
     at: HostPort,
     discovered: () => object,
@@ -111,7 +117,7 @@ export class PeerCalls {
   }
 }
 
-/** One question, its connection, and what became of it. */
+/** One request with its connection and its outcome. */
 class Call implements FrameHandler {
   readonly #request: Uint8Array
   readonly #responseKey: number

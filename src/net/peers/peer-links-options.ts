@@ -1,4 +1,4 @@
-/** What the links of a thread are given, and how much they may hold. */
+/** The options and limits of a thread's peer links. */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/domain/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -10,22 +10,24 @@ import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
 export interface PeerLimits {
-  /** Largest frame, its length excluded: batches of one message, or a message of a controller. */
+  /**
+   * The maximum frame size, without the length. A frame holds the batches of a Raft message, or a controller message.
+   */
   readonly frameBytesMax: number
-  /** For what has not left, of each peer. */
+  /** The limits for unsent frames, per peer. */
   readonly send: SendLimits
-  /** Memory for that, of all peers together. */
+  /** The memory for unsent frames, for all peers together. */
   readonly sendMemoryBytes: number
-  /** Of it, what is kept while nothing needs it. */
+  /** The part of the send memory that is kept while it is unused. */
   readonly idleMemoryBytes: number
-  /** Connections that others have made to this thread. */
+  /** The most incoming connections on this thread. */
   readonly connectionsMax: number
 }
 
-/** What crosses from thread to thread is smaller than 128 MiB. */
+/** A message between threads must be smaller than 128 MiB. */
 const frameBytesCeiling = 127 * 1024 * 1024
 
-/** @param batchBytesMax  the largest batch that anybody may append: a leader sends at least one at a time */
+/** @param batchBytesMax  the largest batch that can be appended; a leader sends at least one whole batch at a time */
 export function peerLimits (batchBytesMax: number): PeerLimits {
   return {
     frameBytesMax: Math.min(Math.max(batchBytesMax + 64 * 1024, 32 * 1024 * 1024), frameBytesCeiling),
@@ -39,20 +41,20 @@ export function peerLimits (batchBytesMax: number): PeerLimits {
 export interface PeerLinksOptions {
   readonly identity: Identity
   readonly thread: ThreadIndex
-  /** The links of all threads, by thread. */
+  /** The link actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
   readonly controller: ActorId
-  /** Undefined: another thread listens, because a port cannot be shared here. */
+  /** Undefined if another thread listens, because the platform cannot share a port. */
   readonly listen: ListenAt | undefined
-  /** The answer to who asks who this is. */
+  /** Returns the response to `discover`. */
   readonly discovered: () => object
-  /** Looks at what a broker that wants to join says of itself, before the controller does. @throws Error  it is not understood */
+  /** Parses the registration of a joining broker before the controller gets it. @throws Error  if it is invalid */
   readonly readJoin?: (body: object) => object
   readonly remoteKinds: RemoteKinds
   readonly limits: PeerLimits
 }
 
-/** The part of the actor system that sockets' callbacks reach: deliveries happen before these return. */
+/** The part of the actor system that socket callbacks use. Messages are delivered before these calls return. */
 export interface PeerRuntime {
   readonly now: number
   tell<M extends Message>(to: ActorId, message: NoInfer<M>): void

@@ -1,16 +1,17 @@
 /**
- * The links of one thread to the other brokers: what its actors say to members elsewhere, and what members elsewhere say to
- * actors here, on whichever thread those are.
+ * The links of one thread to the other brokers. They send the messages of this thread's actors to other members, and
+ * deliver incoming messages to local actors on any thread.
  *
  * ```
- *  raft-out, controller-out --> Outgoing (one for each peer) --> SendQueue --turn end--> connection     (to one thread of the peer)
- *  raft-in to the group's actor, controller-in  <-- frame <-- Incoming (one for each thread of each peer) <-- connection
- *  ask-partition --> OutgoingRequests --> request ...  RemoteRequests <-- request, to the group's actor; its reply --> response
- *  peer-status to all groups, member-status     <-- Peers, Liveness <-- answers to beats                (thread 0 only)
+ *  raft-out, controller-out --> Outgoing (one per peer) --> SendQueue --turn end--> connection (to one peer thread)
+ *  raft-in to the group's actor, controller-in <-- frame <-- Incoming (one per thread of each peer) <-- connection
+ *  ask-partition --> OutgoingRequests --> request ... RemoteRequests --> the group's actor; its reply --> response
+ *  peer-status to all groups, member-status <-- Peers, Liveness <-- responses to beats         (thread 0 only)
  * ```
- * Connections go one way: an answer travels over the other side's own. So a message between two groups' actors goes from any
- * thread to any thread, in order as long as the connection lives. Nothing is promised beyond that: messages are dropped when
- * there is no connection, when too much has not left, or when the group is not here, and Raft sends what matters again.
+ * Connections are one-way: a response travels over the peer's own connection. A message between the actors of a group
+ * can therefore go from any thread to any thread, and stays in order as long as the connection lasts. There is no other
+ * guarantee. Messages are dropped when there is no connection, the send queue is full or the group is not on this
+ * broker, and Raft resends what matters.
  */
 import type { SubscribePeers } from '../../actors/controller/messages.ts'
 import type {
@@ -83,7 +84,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   #subscribed = false
   #out: Outbox | undefined
   #listener: TransportListener | undefined
-  /** Of the memory that frames came in last. */
+  /** A cached view of the buffer in which the last frame arrived. */
   #view: DataView = new DataView(new ArrayBuffer(0))
 
   private constructor (options: PeerLinksOptions, parts: PeerLinksParts) {
@@ -120,7 +121,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     })
   }
 
-  /** Listens, and returns the actor. @throws the system's error when the port cannot be had */
+  /** Starts listening and returns the actor. @throws the system's error if the port cannot be bound */
   static async open (options: PeerLinksOptions, parts: PeerLinksParts): Promise<PeerLinks> {
     const links = new PeerLinks(options, parts)
     if (options.listen !== undefined) {
@@ -129,7 +130,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     return links
   }
 
-  /** Where it listens; 0: nowhere. */
+  /** The listening port, or 0 if this thread does not listen. */
   get port (): number {
     return this.#listener?.port ?? 0
   }
@@ -195,7 +196,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     await this.#listener?.close()
   }
 
-  // ---- what goes out
+  // ---- output
 
   #sendRaft ({ group, message }: RaftOut, out: Outbox): void {
     const bytes = prefixBytes + groupKeyBytes + raftMessageBytes(message)
@@ -209,7 +210,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#leavesAtTurnEnd(link, out)
   }
 
-  /** @returns false: it was dropped */
+  /** @returns false if the frame was dropped */
   #sendPacked (to: MemberId, key: number, packed: Uint8Array, group?: RaftGroupKey): boolean {
     const bytes = prefixBytes + (group === undefined ? 0 : groupKeyBytes) + packed.length
     const link = this.#linkTo(to, bytes)
@@ -226,7 +227,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     return true
   }
 
-  /** The link for a frame of `bytes`; undefined: there is none, and that is counted. */
+  /** Returns the open link for a frame of `bytes`. If the frame cannot be sent, counts a drop and returns undefined. */
   #linkTo (member: MemberId, bytes: number): Outgoing | undefined {
     const link = this.#peers.linkTo(member)
     if (link === undefined) {
@@ -246,7 +247,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     }
   }
 
-  /** A frame that found no room; one without a link was counted when that was looked for. */
+  /** Counts a frame that did not fit into the send queue. `#linkTo` has already counted a frame without a link. */
   #dropFor (link: Outgoing | undefined): void {
     if (link !== undefined) this.#drop(Drop.unsent)
   }
@@ -271,12 +272,12 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     dirty.length = 0
   }
 
-  // ---- who is there
+  // ---- peers and their liveness
 
   #changePeers ({ peers }: PeersChanged, out: Outbox): void {
     this.#subscribed = true
     this.#peers.change(peers)
-    // To a controller that begins anew this is news.
+    // A restarted controller does not know these statuses yet.
     for (const { member, up } of this.#peers.statuses()) {
       out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up })
     }
@@ -290,7 +291,10 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     }
   }
 
-  /** Lost or not answered: the controller says it all again when it begins, so that nothing is missing for long. */
+  /**
+   * Subscribes until the controller responds. A restarted controller sends all peers again, so no change is missed for
+   * long.
+   */
   #subscribe (out: Outbox): void {
     if (this.#subscribed) return
     out.tell<SubscribePeers>(this.#options.controller, { kind: 'subscribe-peers', actor: out.self })
@@ -306,7 +310,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member: status.member, up: status.up })
   }
 
-  // ---- what comes in (ReceptionHost)
+  // ---- input (ReceptionHost)
 
   get now (): number {
     return this.#parts.runtime.now
@@ -367,7 +371,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#remoteRequests.take(from, actor, message, this.#out!)
   }
 
-  /** The connection that it came over leads to any thread. */
+  /** Routes a response to the thread that sent the request, because it may arrive on any thread. */
   #receiveResponse (packed: Uint8Array): void {
     const { life, number, thread, reply } = readRemoteReply(packed)
     const links = this.#options.links[thread]

@@ -1,6 +1,6 @@
 /**
- * The other members of the cluster as one thread sees them: a connection for batches to each, made again and again, and on
- * thread 0 one for beats, by whose answers it is judged who is up.
+ * One thread's view of the other members of the cluster. It keeps a bulk connection to each peer. Thread 0 also keeps a
+ * beat connection to each, and decides from the responses which peers are up.
  */
 import type { PeerAddress, PeerStatus } from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
@@ -20,9 +20,12 @@ import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
-/** A connection that brings no answers for so long may lead to a thread that stands still: another one is made, before the peer is given up. */
+/**
+ * A beat connection without responses for this long may lead to a stalled thread, so it is replaced before the peer
+ * counts as down.
+ */
 const beatReconnectMs = 250
-/** Once that did not help: not more often than this. */
+/** Once the peer is down, the beat connection is replaced at most this often. */
 const beatRenewMs = 2000
 const bulkChunkBytes = 64 * 1024
 const beatChunkBytes = 4 * 1024
@@ -41,13 +44,13 @@ export const Drop = {
 interface Peer {
   readonly address: PeerAddress
   readonly bulk: Outgoing
-  /** On the thread that judges. */
+  /** Set only on thread 0. */
   readonly beat: Outgoing | undefined
-  /** When it was last said to be gone. */
+  /** When the peer was last reported down. */
   downAt: number
 }
 
-/** Never leaves its actor, so it may hold a function. */
+/** This message never leaves the actor, so it may hold a function. */
 export interface LinkTimer extends Message {
   readonly kind: 'link-timer'
   readonly due: () => void
@@ -62,13 +65,13 @@ export class Peers implements OutgoingHost {
   readonly #warnings: RateLimitedLogger
   readonly #lost: (member: MemberId) => void
   readonly #peers = new Map<MemberId, Peer>()
-  /** On the thread that judges. */
+  /** Set only on thread 0. */
   readonly #liveness: Liveness | undefined
   #out: Outbox | undefined
 
   /**
-   * @param changed  told on the thread that judges, whenever a peer is up or down
-   * @param lost     told when a peer is down, or its connection for batches ends: what was sent to it may not arrive
+   * @param changed  called on thread 0 whenever a peer goes up or down
+   * @param lost     called when a peer is down or its bulk connection ends, so that frames sent to it may be lost
    */
   constructor (
     options: PeerLinksOptions,
@@ -94,12 +97,12 @@ export class Peers implements OutgoingHost {
     })
   }
 
-  /** Whether this is the thread that sends beats and judges by them. */
+  /** Whether this thread sends beats and tracks which peers are up. */
   get tracksLiveness (): boolean {
     return this.#liveness !== undefined
   }
 
-  /** Where timers go from now on. */
+  /** Sets the outbox that timers are scheduled through. */
   start (out: Outbox): void {
     this.#out = out
   }
@@ -111,17 +114,17 @@ export class Peers implements OutgoingHost {
     }
   }
 
-  /** Every second: whether the connections for batches still lead to their peers. */
+  /** Checks that the bulk connections still reach their peers. Called every second. */
   check (): void {
     for (const { bulk } of this.#peers.values()) bulk.check()
   }
 
-  /** The link for what is said to a member; undefined: it is no peer. */
+  /** Returns the bulk link to a member, or undefined if the member is not a peer. */
   linkTo (member: MemberId): Outgoing | undefined {
     return this.#peers.get(member)?.bulk
   }
 
-  /** Everybody of whom is known whether it is up; nobody on threads that do not judge. */
+  /** Yields each peer whose status is known. Only thread 0 knows any. */
   *statuses (): Generator<PeerStatus> {
     for (const member of this.#peers.keys()) {
       const up = this.#liveness?.isUp(member)
@@ -129,7 +132,7 @@ export class Peers implements OutgoingHost {
     }
   }
 
-  /** These are all there are. A link to where a peer still is stays as it is. */
+  /** Replaces the set of peers. The links to a peer whose address is unchanged are kept. */
   change (peers: readonly PeerAddress[]): void {
     const wanted = new Map(
       peers.filter(({ member }) => member !== this.#options.identity.member).map(address => [address.member, address])
@@ -171,7 +174,7 @@ export class Peers implements OutgoingHost {
     this.#metrics.set(metrics.peersDown, down)
   }
 
-  /** A beat to everybody, and a look at who has answered. */
+  /** Updates the liveness of all peers and sends each a beat. */
   beat (now: number): void {
     this.#liveness!.tick(now)
     for (const [member, peer] of this.#peers) {
@@ -182,15 +185,15 @@ export class Peers implements OutgoingHost {
       }
       if (!link.isOpen) continue
       const chunk = link.add(beatBytes)
-      if (chunk === undefined) continue // it does not take them: silence is judged, not this
+      if (chunk === undefined) continue // the send queue is full; only silence marks a peer as down
       writeBeat(chunk.view, chunk.filled - beatBytes, link.version, this.#options.identity.incarnation)
       link.flush()
     }
   }
 
   /**
-   * A connection from before a silence, or made in it to a process that has ended since, may lead nowhere, without that anybody was
-   * told: when the peer is back it is made anew.
+   * Handles a peer going down or coming back. A connection from before the outage, or one opened during it to a process
+   * that has since ended, may be dead without any error. It is therefore replaced when the peer is back.
    */
   renew ({ member, up }: PeerStatus, now: number): void {
     const peer = this.#peers.get(member)
@@ -207,14 +210,16 @@ export class Peers implements OutgoingHost {
     }
   }
 
-  /** It said hello, so it is there: no need to wait with the way back. */
+  /**
+   * Called when a peer has sent a hello. The peer is running, so this thread connects to it without further back-off.
+   */
   seen (member: MemberId): void {
     const peer = this.#peers.get(member)
     peer?.bulk.connect()
     peer?.beat?.connect()
   }
 
-  // ---- for the links
+  // ---- OutgoingHost
 
   get now (): number {
     return this.#parts.runtime.now

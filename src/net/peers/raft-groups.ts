@@ -1,4 +1,6 @@
-/** Which actor takes which Raft group's messages, found by the group's name and by its bytes in a frame, without making a name of those. */
+/**
+ * Maps Raft groups to their actors. A group is found by its key, or by its bytes in a frame without making a string.
+ */
 import type { ActorId, RaftGroupKey } from '../../base/domain/ids.ts'
 import { groupKeyBytes, writeGroupKey } from '../../raft/wire.ts'
 
@@ -6,7 +8,7 @@ interface Group {
   readonly bytes: Uint8Array
   readonly hash: number
   actor: ActorId
-  /** Another group of the same hash. */
+  /** The next group with the same hash. */
   next: Group | undefined
 }
 
@@ -46,14 +48,14 @@ export class RaftGroups {
     before.next = group.next
   }
 
-  /** The actor of the group whose bytes begin at `start`; undefined: none is here. */
+  /** Returns the actor of the group whose bytes begin at `start`, or undefined if the group is not on this broker. */
   actorAt (bytes: Uint8Array, start: number): ActorId | undefined {
     let group = this.#byHash.get(hashAt(bytes, start))
     while (group !== undefined && !isAt(group.bytes, bytes, start)) group = group.next
     return group?.actor
   }
 
-  /** A group's bytes. One that is not (or no longer) in the table may still say something: it costs more. */
+  /** Returns a group's wire bytes. A group that is not in the table may still send, at the cost of an allocation. */
   bytesOf (key: RaftGroupKey): Uint8Array {
     return this.#byKey.get(key)?.bytes ?? bytesOf(key)
   }
@@ -69,7 +71,10 @@ function bytesOf (key: RaftGroupKey): Uint8Array {
   return bytes
 }
 
-/** 30 bits, so that it is a small integer for V8. Topic ids are random: a part of one and the partition tell groups apart. */
+/**
+ * Returns a 30-bit hash, which is a small integer for V8. Topic ids are random, so four bytes of the id and the
+ * partition are enough.
+ */
 function hashAt (bytes: Uint8Array, at: number): number {
   const id = bytes[at]! | bytes[at + 3]! << 8 | bytes[at + 10]! << 16 | bytes[at + 15]! << 24
   const partition = bytes[at + 16]! | bytes[at + 17]! << 8 | bytes[at + 18]! << 16 | bytes[at + 19]! << 24

@@ -1,14 +1,15 @@
 /**
- * The connections that others have made to this thread, from the first frame on. That frame says what a connection is for:
+ * The incoming peer connections of this thread. The first frame says what a connection is for:
  *
  * ```
- *  hello      a peer's thread sends Raft and controller messages (bulk), or its node sends beats, from here on
- *  discover   somebody who looks for a cluster asks who this is; answered at once
- *  join       the same wants to become a member; answered when the controller has
- *  (other)    refused, and the connection is closed
+ *  hello      a peer's thread will send Raft and controller messages (bulk), or the peer will send beats
+ *  discover   a broker that looks for a cluster requests this broker's identity; it gets a response at once
+ *  join       such a broker asks to become a member; it gets a response when the controller has decided
+ *  (other)    rejected, and the connection is closed
  * ```
- * Nothing is believed: until a hello was welcomed frames are short, and who does not say what it wants within some seconds is
- * closed. A refusal is counted, logged now and then, and answered where what came was a frame at all.
+ * All input is untrusted. Frames must be short until a hello is welcomed, and a connection that sends no first frame
+ * within a few seconds is closed. A rejection is counted and logged with a rate limit. It is also sent to the other
+ * side, if the input was a frame at all.
  */
 import type { MemberId } from '../../base/domain/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
@@ -32,47 +33,52 @@ import {
 } from './frames.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
-/** From the accept to the first frame, and from a question to its answer and the asker's leaving. */
+/** The time limit from the accept to the first frame, and from the response to a join until the requester closes. */
 const helloMsMax = 5000
-/** The answer to a join takes a leader and a commit. */
+/** The time limit after a request. The response to a join needs a leader and a commit. */
 const joinMsMax = 60_000
-/** What a peer may leave unread of short answers. */
+/** The most bytes of short responses that a peer may leave unread. */
 const unsentBytesMax = 64 * 1024
 const requestsMax = 16
 
 export interface ReceptionLimits {
   readonly connectionsMax: number
-  /** Of a peer that was welcomed. */
+  /** The maximum frame size on a welcomed bulk connection. */
   readonly frameBytesMax: number
 }
 
-/** Who this broker is to others; the hello of another broker must agree. */
+/** This broker's identity towards its peers. The hello of another broker must match it. */
 export interface Identity {
   readonly clusterId: string
   readonly member: MemberId
   readonly nodeName: string
   readonly directoryId: string
-  /** Another one for each process: who sees it change knows that this broker has started anew. */
+  /** Differs for each process, so peers that see it change know that this broker has restarted. */
   readonly incarnation: number
 }
 
 export interface ReceptionHost {
-  /** Undefined: this broker belongs to no cluster yet. */
+  /** Undefined if this broker belongs to no cluster yet. */
   readonly identity: Identity | undefined
   /** Monotonic milliseconds of this turn, or of the last one. */
   readonly now: number
-  /** The answer to `discover`. */
+  /** Returns the response to `discover`. */
   discovered(): object
-  /** Asks the controller; its answer goes to {@link Incoming.joined}, or the want of one to {@link Incoming.reject}. */
+  /**
+   * Forwards a join to the controller. A reply goes to {@link Incoming.joined}, a failure to {@link Incoming.reject}.
+   */
   join(from: Incoming, correlation: number, body: object): void
   welcomed(from: Incoming): void
-  /** A member of that cluster looks here for another one, and this broker belongs to none. */
+  /** Called when a member of `clusterId` sends a hello while this broker belongs to no cluster. */
   sought?(clusterId: string): void
-  /** A frame of a welcomed bulk connection, `bytes[start..end)` from behind its header. @throws ProtocolError  it is malformed */
+  /**
+   * Handles a frame of a welcomed bulk connection. `bytes[start..end)` is the body, without the header.
+   * @throws ProtocolError  if the frame is malformed
+   */
   received(from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void
   counted(connections: number): void
   traffic(received: number, sent: number): void
-  /** @param kind  of {@link rejectReasonNames} */
+  /** @param kind  an index into {@link rejectReasonNames} */
   warn(kind: number, fields: Readonly<Record<string, unknown>>, text: string): void
 }
 
@@ -104,12 +110,15 @@ export class Reception {
     return incoming
   }
 
-  /** Every second or so: closes who has not said in time what it wants, or has not taken its answer. */
+  /** Closes the connections that sent no first frame in time or stayed open too long. Called about once a second. */
   sweep (): void {
     for (const incoming of this.#connections) incoming.sweep(this.host.now)
   }
 
-  /** A thread of a peer has one connection of each purpose: the one before was lost, or is about to notice that. */
+  /**
+   * Drops the connection that `from` replaces. A peer's thread has one connection per purpose, so the older one is dead
+   * or about to close.
+   */
   welcome (from: Incoming): void {
     for (const other of this.#connections) {
       if (other !== from && other.isReplacedBy(from)) other.drop('replaced by a newer one')
@@ -131,21 +140,21 @@ export class Reception {
 const noResponse: Uint8Array = new Uint8Array(0)
 const stopReason = 'the broker stops'
 
-/** One connection that somebody has made to this thread. */
+/** One incoming connection. */
 export class Incoming implements FrameHandler {
   readonly #reception: Reception
   readonly #connection: FrameConnection
-  /** Once it was welcomed. */
+  /** Set once the connection is welcomed. */
   #hello: Hello | undefined
   #version = 0
-  /** When the sweep saw it first, or it asked last. */
+  /** When the sweep first saw the connection after it opened, or after its last request or join response. */
   #since: number | undefined
   #waitMsMax = helloMsMax
   #requestCount = 0
-  /** To a beat with this correlation id, the same each time: nobody changes it, so the socket may keep it. */
+  /** The cached response to beats with `#beatCorrelation`. It is never modified, so the socket may keep it. */
   #beatResponse = noResponse
   #beatCorrelation: number | undefined
-  /** Or about to be: nothing more is read or written. */
+  /** Whether the connection is closed or closing. Nothing more is read or written. */
   #closed = false
 
   constructor (reception: Reception, connection: FrameConnection) {
@@ -186,7 +195,7 @@ export class Incoming implements FrameHandler {
   #receive (hello: Hello, bytes: Uint8Array, start: number, end: number): void {
     const { host, reader } = this.#reception
     const { key, version, correlation } = readHeader(reader.reset(bytes, start, end))
-    if (key === FrameKey.hello) { // whether the connection still leads here
+    if (key === FrameKey.hello) { // a repeated hello probes the connection
       this.#send(welcomeFrame(correlation, { version: this.#version, member: host.identity!.member }))
       return
     }
@@ -205,7 +214,7 @@ export class Incoming implements FrameHandler {
     this.#send(this.#beatResponse)
   }
 
-  // ---- what opens a connection
+  // ---- opening frames
 
   #open (bytes: Uint8Array, start: number, end: number): void {
     const { host } = this.#reception
@@ -296,9 +305,9 @@ export class Incoming implements FrameHandler {
       ownHello.thread === hello.thread
   }
 
-  // ---- answers and ends
+  // ---- responses and closing
 
-  /** Answers a join. */
+  /** Sends the response to a join. */
   joined (correlation: number, body: object): void {
     if (this.#closed) return
     this.#since = undefined
@@ -308,14 +317,14 @@ export class Incoming implements FrameHandler {
     else this.reject(correlation, RejectReason.unavailable, `an answer of ${frame.length} bytes`)
   }
 
-  /** Says no to one question. */
+  /** Rejects one request and leaves the connection open. */
   reject (correlation: number, code: RejectReason, reason: string): void {
     if (this.#closed) return
     this.#warn(code, reason)
     this.#send(rejectionFrame(correlation, { code, reason }))
   }
 
-  /** Says why, and closes. */
+  /** Sends a rejection and closes the connection. */
   close (code: RejectReason, reason: string, correlation = 0): void {
     if (this.#closed) return
     this.reject(correlation, code, reason)

@@ -1,6 +1,7 @@
 /**
- * What other brokers ask and tell partitions here, over connections of one thread. A partition gets each message once: the numbers of a
- * sender grow, so one that is not above the highest so far has come before, or was overtaken, and is dropped.
+ * Delivers the requests and notices that other brokers send to local partitions over this thread's connections. A
+ * partition gets each message at most once. A sender's numbers increase, so a message whose number is not above the
+ * highest seen is a duplicate or was overtaken, and is dropped.
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
@@ -14,9 +15,9 @@ import {
   waitMsMax
 } from './partition-frames.ts'
 
-/** Leaves as much room to the actors of this thread. */
+/** Half of an actor system's limit, which leaves the other half to the actors of this thread. */
 export const remoteRequestsMax = 32_768
-/** Several for each connection that there may be. */
+/** The most sender incarnations that are remembered: several for each possible connection. */
 export const incarnationsMax = 4096
 
 interface Origin extends Sender {
@@ -25,24 +26,24 @@ interface Origin extends Sender {
 
 export interface RemoteRequestsHost {
   readonly kinds: RemoteKinds
-  /** Sends an `answer` frame. @returns false: it found no connection or no room, or is too large */
+  /** Sends a `response` frame. @returns false if there is no connection or capacity, or the frame is too large */
   respond(to: MemberId, packed: Uint8Array): boolean
-  /** A message that no partition may get from elsewhere. */
+  /** Reports a message that is malformed or may not come from another broker. */
   rejected(from: MemberId, kind: string): void
 }
 
 export class RemoteRequests {
   readonly #host: RemoteRequestsHost
-  /** By the correlation of what was asked here. */
+  /** The origin of each request in flight, by its local correlation. */
   readonly #open = new Map<number, Origin>()
-  /** The highest number of each life; the one that has been silent the longest comes first. */
+  /** The highest message number of each sender incarnation, least recently seen first. */
   readonly #highestSeen = new Map<number, number>()
 
   constructor (host: RemoteRequestsHost) {
     this.#host = host
   }
 
-  /** @param actor  of the group that is meant; undefined: it is not here */
+  /** @param actor  the actor of the target group, or undefined if the group is not on this broker */
   take (
     from: MemberId,
     actor: ActorId | undefined,
@@ -65,7 +66,7 @@ export class RemoteRequests {
     }
   }
 
-  /** @returns false: it is no answer to a question from elsewhere */
+  /** @returns false if the reply does not belong to a remote request */
   onReply ({ correlation, ...reply }: Reply): boolean {
     const origin = this.#open.get(correlation)
     if (origin === undefined) return false
@@ -76,7 +77,7 @@ export class RemoteRequests {
 
   #respond ({ from, life, number, thread }: Origin, reply: Message): void {
     const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies RemoteReply)
-    // There may be room for a short one. If not, the question ends when its time is up.
+    // A short failure reply may still fit. If it does not, the request times out at the sender.
     if (!this.#host.respond(from, pack(reply)) && reply !== notTaken) this.#host.respond(from, pack(notTaken))
   }
 
@@ -90,5 +91,5 @@ export class RemoteRequests {
   }
 }
 
-/** In place of an answer: of a kind that none has, so that the asker is told that there is none. */
+/** The failure reply. No request expects this kind, so the sender reports the request as undeliverable. */
 const notTaken: Message = { kind: 'undeliverable' }

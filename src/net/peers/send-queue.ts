@@ -1,15 +1,16 @@
 /**
- * What waits to leave over one connection: frames written one behind the other into memory that is used again, given to the
- * connection at the end of a turn. Bounded: above, a frame is dropped, which Raft repairs.
+ * The unsent frames of one connection. Frames are written back to back into reusable chunks, which go to the connection
+ * at the end of a turn. The queue is bounded: above the limit frames are dropped, which Raft repairs.
  *
  * ```
- *  being filled      | frame | frame | frame ...      |     one chunk; a frame that does not fit closes it and begins the next
- *  closed            | frame | large frame      |           go with the next flush
- *  leaving           | frame | frame |                      the kernel has not taken them yet; oldest first
+ *  filling    | frame | frame | frame ...      |     one chunk; a frame that does not fit closes it and begins the next
+ *  full       | frame | large frame      |           written by the next flush
+ *  leaving    | frame | frame |                      written, but not yet accepted by the kernel; oldest first
  * ```
- * While something is leaving, the chunk that is being filled is not given away before it is full or that has left: a slow peer
- * would otherwise hold many chunks with a few bytes in each. Large frames and small ones are counted apart, so that a backlog of
- * batches leaves room for heartbeats and votes behind them. Their order is kept: a heartbeat says what was sent before it.
+ * While a write is outstanding, the chunk being filled is held back until it is full or the write completes. A slow
+ * peer would otherwise hold many chunks with a few bytes in each. Large and small frames have separate limits, so that
+ * a backlog of batches leaves capacity for heartbeats and votes. Frames stay in order, because a heartbeat refers to
+ * what was sent before it.
  */
 import { assert } from '../../base/assert.ts'
 import type { FramePool } from '../frame-pool.ts'
@@ -19,19 +20,19 @@ import type { FrameConnection } from './transport.ts'
 const smallFrameBytesMax = 4 * 1024
 
 export interface SendLimits {
-  /** Large frames that have not left; a single larger one goes when there is no other. */
+  /** The limit for unsent large frames. A frame above the limit is accepted when no other large frame is unsent. */
   readonly unsentBytesMax: number
-  /** Small frames that have not left. */
+  /** The limit for unsent small frames. */
   readonly reserveBytes: number
 }
 
-/** A piece of memory with frames in it. */
+/** A buffer that holds frames. */
 export interface Chunk {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** Exclusive end of what is written. */
+  /** The exclusive end of the written bytes. */
   filled: number
-  /** Of it, what counts as small frames. */
+  /** The written bytes that belong to small frames. */
   smallBytes: number
   frames: number
 }
@@ -42,13 +43,13 @@ export class SendQueue {
   readonly #chunkBytes: number
   #filling: Chunk | undefined
   #full: Chunk[] = []
-  /** What each write took that has not left. */
+  /** The chunks of each write that the kernel has not accepted yet. */
   readonly #leaving: Chunk[][] = []
   #smallBytes = 0
   #largeBytes = 0
   #frames = 0
 
-  /** @param chunkBytes  memory of a chunk, a power of two of at least 4 KiB */
+  /** @param chunkBytes  the size of a chunk, a power of two of at least 4 KiB */
   constructor (pool: FramePool, limits: SendLimits, chunkBytes: number) {
     this.#pool = pool
     this.#limits = limits
@@ -63,8 +64,8 @@ export class SendQueue {
   }
 
   /**
-   * Makes room for one frame of exactly `bytes`, which the caller writes at the end of what it returns: from `filled - bytes` on.
-   * @returns undefined: the bound is reached, the frame is to be dropped
+   * Reserves space for one frame of exactly `bytes`. The caller writes it into the returned chunk at `filled - bytes`.
+   * @returns undefined if the queue is full and the frame must be dropped
    */
   add (bytes: number): Chunk | undefined {
     const small = bytes <= smallFrameBytesMax
@@ -87,7 +88,7 @@ export class SendQueue {
     return chunk
   }
 
-  /** Gives what waits to the connection. @returns how many bytes that were */
+  /** Writes the queued chunks to the connection. @returns the number of bytes written */
   flush (connection: FrameConnection): number {
     const filling = this.#filling
     if (filling !== undefined && filling.filled > 0 && this.#leaving.length === 0) {
@@ -104,14 +105,14 @@ export class SendQueue {
     return bytes
   }
 
-  /** The oldest write has left. */
+  /** Called when the kernel has accepted the oldest outstanding write. */
   taken (): void {
     const chunks = this.#leaving.shift()
     assert(chunks !== undefined, 'what has left was written')
     this.#free(chunks)
   }
 
-  /** Gives all memory back; nothing of it may be with the connection any more. */
+  /** Returns all memory to the pool. The connection must no longer hold any of it. */
   close (): void {
     for (const chunks of this.#leaving) this.#free(chunks)
     this.#leaving.length = 0
@@ -141,7 +142,7 @@ export class SendQueue {
     return this.#filling
   }
 
-  /** The memory of one chunk stays here for what comes next. */
+  /** Frees chunks that were sent, and keeps one of them for the next frames. */
   #free (chunks: readonly Chunk[]): void {
     for (const chunk of chunks) {
       this.#smallBytes -= chunk.smallBytes

@@ -1,4 +1,4 @@
-/** The {@link Transport} of the daemon: node's sockets. One per thread. */
+/** The production {@link Transport}, on Node's sockets. Each thread has one. */
 import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from '../frame-cutter.ts'
@@ -7,29 +7,31 @@ import { Listener } from '../listener.ts'
 import { headerBytes, openingBytesMax } from './frames.ts'
 import type { FrameConnection, FrameHandler, ListenAt, Transport, TransportListener } from './transport.ts'
 
-/** One read of any connection goes here; frames within it are handled without a copy. */
+/** The size of the read buffer that all connections share. Frames within one read are handled without a copy. */
 const sharedReadBytes = 256 * 1024
-/** What was written before an end gets so much time to leave. */
+/** How long unsent bytes have to drain after a connection is ended. */
 const lingerMs = 2000
-/** Notices a peer whose machine went away while nothing is being sent to it. */
+/** TCP keep-alive detects a peer whose machine disappeared while nothing is being sent to it. */
 const keepAliveMs = 10_000
 
-/** Memory for frames in pieces that is kept for the next: brokers send each other messages of up to 1 MiB unless batches are larger. */
+/**
+ * The idle memory that is kept for assembling frames. Brokers send messages of up to 1 MiB, unless batches are larger.
+ */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
 
 const nothing = new Uint8Array(0)
 
 export interface SocketTransportOptions {
-  /** Memory for frames that do not end within a read, of all connections together. */
+  /** The memory for frames that span several reads, for all connections together. */
   readonly assemblyBytesMax: number
-  /** A peer that takes nothing for so long while there is something for it is gone, or may as well be. */
+  /** A connection is closed if it has unsent bytes and the peer reads nothing for this long. */
   readonly stalledMs?: number
-  /** A connection of another broker could not be accepted. */
+  /** Called when accepting a connection from another broker fails. */
   readonly onAcceptError?: (error: Error) => void
 }
 
 export class SocketTransport implements Transport {
-  // Of plain memory: who keeps a part of a frame relies on `slice` to copy.
+  // This is a plain Uint8Array, not a Buffer, because code that keeps part of a frame relies on `slice` to copy.
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   readonly #pool: FramePool
   readonly #stalledMs: number
@@ -41,7 +43,7 @@ export class SocketTransport implements Transport {
     this.#onAcceptError = onAcceptError
   }
 
-  /** Memory lent to frames that are not whole, for tests. */
+  /** The memory lent to partial frames, for tests. */
   get lentBytes (): number {
     return this.#pool.lentBytes
   }
@@ -101,7 +103,8 @@ class SocketConnection implements FrameConnection, CutterOwner {
   }
 
   accept (handle: unknown): void {
-    // As for clients: node:net documents `onread` for connect() only, test/net/peers/socket-transport.test.ts notices if that changes.
+    // As for clients, node:net documents `onread` only for connect(). test/net/peers/socket-transport.test.ts notices
+    // if this stops working.
     this.#take(new net.Socket({ handle, onread: this.#onread } as unknown as net.SocketConstructorOpts))
     this.#socket.resume()
   }
@@ -114,7 +117,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     this.#socket = socket
     socket.setNoDelay(true)
     socket.setKeepAlive(true, keepAliveMs)
-    // Node counts a part of a write that left as activity.
+    // Node counts a partly sent write as activity, so a slow peer does not time out.
     socket.setTimeout(this.#stalledMs, () => {
       if (socket.writableLength > 0) this.destroy(`nothing was taken for ${this.#stalledMs} ms`)
     })
@@ -132,7 +135,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     })
   }
 
-  // ---- what comes in
+  // ---- input
 
   frame (bytes: Uint8Array, start: number, end: number): FrameResult {
     this.handler.frame(bytes, start, end)
@@ -156,12 +159,12 @@ class SocketConnection implements FrameConnection, CutterOwner {
     this.#socket.resume()
   }
 
-  // ---- what goes out
+  // ---- output
 
   get frameBytesMax (): number {
     return this.#cutter.frameBytesMax
   }
-  /** A peer that was welcomed gets as much memory as its frames say they need; strangers may say what they like. */
+  /** A welcomed peer gets a frame's whole memory in advance. Other senders get none, as their lengths may be false. */
   set frameBytesMax (bytes: number) {
     this.#cutter.frameBytesMax = bytes
     this.#cutter.claimBytesMax = bytes > openingBytesMax ? bytes : 0
@@ -173,7 +176,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   write (pieces: readonly Uint8Array[]): boolean {
     const socket = this.#socket
-    if (this.#ending || socket.destroyed) return false // told with its end
+    if (this.#ending || socket.destroyed) return false // `closed` will report that the memory is free
     if (pieces.length === 1) {
       socket.write(pieces[0]!)
     } else {
@@ -182,7 +185,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
       socket.uncork()
     }
     if (socket.writableLength === 0) return true
-    // The kernel has not taken everything: an empty write behind it tells when it has.
+    // The kernel has not accepted all bytes. The callback of an empty write signals when it has.
     socket.write(nothing, error => {
       if (error == null) this.handler.taken()
     })

@@ -1,58 +1,60 @@
 /**
- * What carries frames between brokers: the port that {@link PeerLinks} and the calls of brokers without a cluster stand on. The
- * daemon has sockets behind it (socket-transport.ts); a simulator delivers whole frames as late, often and seldom as it likes.
+ * The interface that carries frames between brokers, for {@link PeerLinks} and for the calls of brokers without a
+ * cluster. Production uses sockets (socket-transport.ts). A simulator may delay, duplicate and drop whole frames.
  *
- * No method calls a handler before it has returned, and no handler is called inside an actor's `receive`: what a frame makes its
- * reader tell is received before {@link FrameHandler.frame} returns, while the frame's bytes are still there.
+ * No method calls a handler before it returns, and no handler is called inside an actor's `receive`. A message that a
+ * handler sends for a frame is therefore received before {@link FrameHandler.frame} returns, while the frame's bytes
+ * are still valid.
  */
 import type { HostPort } from '../../base/address.ts'
 
-/** Told what happens on one connection. */
+/** Receives the events of one connection. */
 export interface FrameHandler {
-  /** An outgoing connection is there. */
+  /** Called when an outgoing connection is established. */
   opened(): void
-  /** A whole frame, `bytes[start..end)` without its length. Borrowed: valid until this returns. */
+  /** Handles a whole frame, `bytes[start..end)` without its length. The bytes are valid until this returns. */
   frame(bytes: Uint8Array, start: number, end: number): void
-  /** What one {@link FrameConnection.write} that returned false was given has left, in the order of the writes: its memory is free again. */
+  /** Called in order for each {@link FrameConnection.write} that returned false, once its memory can be reused. */
   taken(): void
-  /** Called once, whoever closed: all memory that was handed over is free again. */
+  /** Called once, whichever side closed the connection. The memory of all writes can be reused. */
   closed(why: CloseReason): void
 }
 
 export interface CloseReason {
   readonly text: string
-  /** Nobody listens there. */
+  /** Whether nothing listens at the address (ECONNREFUSED). */
   readonly refused: boolean
-  /** What the other side sent are no frames, or too large ones. */
+  /** Whether the other side sent invalid or oversized frames. */
   readonly malformed: boolean
 }
 
 export interface FrameConnection {
   /** HOST:PORT of the other side, for log lines. */
   readonly remote: string
-  /** Bytes handed over that have not left. */
+  /** The bytes that were written but not yet accepted by the kernel. */
   readonly unsentBytes: number
-  /** Largest frame, without its length, that is taken from the other side; a larger one ends the connection. */
+  /** The maximum size of an incoming frame, without its length. A larger frame ends the connection. */
   frameBytesMax: number
   /**
-   * Sends whole frames with their lengths, one behind the other; no frame is in two pieces.
-   * @returns true: all has left; false: the pieces must stay as they are until {@link FrameHandler.taken}
+   * Sends whole frames with their lengths, back to back. A frame must not span two pieces.
+   * @returns true if the kernel has accepted all bytes. Otherwise the pieces must not change until
+   *   {@link FrameHandler.taken}.
    */
   write(pieces: readonly Uint8Array[]): boolean
-  /** Ends the connection when what was written has left; what comes in is not looked at any more. */
+  /** Ends the connection after the written bytes are sent. Further input is ignored. */
   end(reason: string): void
   /** Drops the connection at once. */
   destroy(reason: string): void
 }
 
 export interface ListenAt extends HostPort {
-  /** Several listen on one port. */
+  /** Whether several sockets listen on the same port. */
   readonly reusePort: boolean
 }
 
 export interface TransportListener {
   readonly port: number
-  /** Stops accepting, and resolves when the port is free. Connections that were accepted live on. */
+  /** Stops accepting, and resolves when the port is free. Accepted connections stay open. */
   close(): Promise<void>
 }
 

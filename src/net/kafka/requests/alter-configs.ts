@@ -1,4 +1,7 @@
-/** AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics; a broker's settings cannot change while it runs. */
+/**
+ * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics; a broker's settings cannot
+ * change while it runs.
+ */
 import type { ConfigChange, ConfigRequest, ConfigsAltered } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -53,7 +56,7 @@ export function handleAlterConfigs (
 
 const operations: ReadonlyArray<ConfigChange['operation']> = ['set', 'delete', 'append', 'subtract']
 
-/** Changes single settings of a topic. */
+/** Changes individual settings of a topic. */
 export function handleIncrementalAlterConfigs (
   exchange: Exchange,
   { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>,
@@ -119,7 +122,7 @@ function alter (
   )
 }
 
-/** Returns the answer for a resource that needs no controller, or undefined if the controller has to decide. */
+/** Returns the result for a resource that needs no controller, or undefined if the controller has to decide. */
 function decidedHere (
   { resourceType, resourceName, changes, unknownOperation }: Resource,
   { options }: RequestContext
@@ -129,7 +132,8 @@ function decidedHere (
   if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
   const empty = changes.find(({ operation, value }) => value === null && operation !== 'delete')
   if (empty !== undefined) return rejection(`${empty.name} has no value`)
-  // Only topics have settings that can change. Deleting others succeeds, because Kafka's tools do that to clean up (kafka-reassign-partitions --verify).
+  // Only topic settings can change. Deleting other settings succeeds, because Kafka's tools do that to clean up
+  // (kafka-reassign-partitions --verify).
   const [first] = changes.filter(({ operation }) => operation !== 'delete')
   switch (resourceType) {
     case configResource.topic:

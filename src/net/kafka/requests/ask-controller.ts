@@ -1,4 +1,7 @@
-/** Requests that change the cluster are asked of this broker's own controller, which passes them on to the active one: clients may ask any broker. */
+/**
+ * Sends requests that change the cluster to the local controller, which forwards them to the active controller. Clients
+ * may therefore send them to any broker.
+ */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
@@ -7,19 +10,19 @@ import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { callForClient } from './ask-one.ts'
 
 const timeoutMsMax = 120_000
-/** The controller answers by the client's deadline; past this much more it is gone. */
+/** The controller replies by the client's deadline. After this additional time it is considered gone. */
 const graceMs = 5000
 
-/** A client's timeout as far as it is a sensible one. */
+/** Clamps a client's timeout to the supported range. */
 export const clientTimeoutMs = (timeoutMs: number): number => Math.min(Math.max(0, timeoutMs), timeoutMsMax)
 
 export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeoutMs(timeoutMs) + graceMs
 
 /**
- * Asks the controller and answers the exchange with what it says.
+ * Sends a request to the controller and completes the exchange from the reply.
  *
- * @param failed     makes the response when there was no answer, from an error on which clients ask again, and its reason
- * @param succeeded  makes the response from the answer
+ * @param failed     builds the response from a retriable error and its message, if no reply came
+ * @param succeeded  builds the response from the reply
  */
 export function askController<R extends Reply, Response> (
   exchange: Exchange,

@@ -1,4 +1,4 @@
-/** How requests reach the coordinators of groups on this broker. A client that asks about a group of another broker is told to look again. */
+/** Routes requests to the group coordinators on this broker. A group on another broker gets NOT_COORDINATOR. */
 import { type MetadataRead, noActor } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
@@ -9,23 +9,29 @@ import { askOne } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
-/** A coordinator that has not answered an ordinary question by then is gone. */
+/** A coordinator that has not replied to an ordinary request within this time is considered gone. */
 export const groupDeadlineMs = 30_000
 
-/** Errors that a client of the group APIs understands as "look for the coordinator again". */
+/** Maps an error to one that makes a group client look up the coordinator again. */
 function coordinatorError (errorCode: number): number {
   return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
     ? ErrorCode.NOT_COORDINATOR
     : ErrorCode.COORDINATOR_NOT_AVAILABLE
 }
 
-/** The controller answers when this thread knows all topics that there are at this moment, or when it cannot find that out: then what is known here must do. */
+/**
+ * A request that refreshes this thread's metadata. The controller replies once the thread knows all current topics, or
+ * when it cannot confirm that. In the second case the cached metadata has to do.
+ */
 const metadataRead = ({ gateway }: RequestContext): Addressed => ({
   target: gateway.controller,
   body: { kind: 'read-metadata', timeoutMs: 0 }
 })
 
-/** As {@link askOne}, of whoever runs a group here. @param readsMetadata  the answer depends on what topics there are, see {@link metadataRead} */
+/**
+ * As {@link askOne}, with the group's local coordinator as the target.
+ * @param readsMetadata  whether the response depends on which topics exist; see {@link metadataRead}
+ */
 export function askGroup<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
@@ -60,24 +66,24 @@ export interface GroupRequests<
   Requested extends { readonly groupId: string },
   Row extends { readonly groupId: string }
 > {
-  /** Each group once. */
+  /** The requested groups, without duplicates. */
   readonly groups: readonly Requested[]
-  /** What one coordinator is asked about those that it runs. */
+  /** Builds the request to one coordinator for its groups. */
   request(groups: readonly Requested[]): ActorRequest
   rows(reply: Reply): readonly Row[]
-  /** The row of a group of which nobody here said anything. */
+  /** Builds the row of a group for which no local coordinator returned a result. */
   rejected(group: Requested, errorCode: number): Row
   /** See {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
-   * Makes the response, with a row for each group in the order of the request.
+   * Builds the response, with a row for each group in request order.
    *
-   * @param isCurrent  the metadata were read, and are not older than the request
+   * @param isCurrent  whether the metadata was read and is at least as recent as the request
    */
   respond(rows: readonly Row[], isCurrent: boolean): unknown
 }
 
-/** Asks about several groups: each coordinator once, about all that it runs. */
+/** Queries several groups, with one request to each coordinator. */
 export function askGroups<Requested extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
   exchange: Exchange,
   context: RequestContext,

@@ -1,4 +1,4 @@
-/** The shape of most requests off the hot path: one question to one actor, one answer to the client. */
+/** The pattern of most handlers off the hot path: one request to one actor, then one response to the client. */
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
@@ -7,10 +7,10 @@ import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 /**
- * Asks `target` and answers the exchange with what it says.
+ * Sends a request to `target` and completes the exchange from the reply.
  *
- * @param failed     makes the response when the actor gave no answer, from Kafka's error code for that
- * @param succeeded  makes the response from the answer
+ * @param failed     builds the response from a Kafka error code, if no reply came
+ * @param succeeded  builds the response from the reply
  */
 export function askOne<R extends Reply, Response> (
   exchange: Exchange,
@@ -29,8 +29,8 @@ export function askOne<R extends Reply, Response> (
 }
 
 /**
- * Sends one request for an exchange. If the client leaves, the request is forgotten: others need its slot, and a join
- * may wait for minutes.
+ * Sends one request for an exchange. If the client disconnects, the request is forgotten, because other requests need
+ * its slot and a JoinGroup may wait for minutes.
  */
 export function callForClient (
   exchange: Exchange,

@@ -1,4 +1,4 @@
-/** The shape of requests off the hot path that ask each of their partitions one thing: the answers are gathered into one. */
+/** The pattern of handlers off the hot path that send one request to each partition and combine the replies. */
 import { noActor } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
@@ -17,24 +17,27 @@ export interface PartitionRequests<
   Requested extends { readonly index: number },
   PartitionResult extends { errorCode: number }
 > {
-  /** Each by its name, or with an empty name by its id. */
+  /** The requested topics. A topic with an empty name is identified by its id. */
   readonly topics: ReadonlyArray<
     { readonly name: string, readonly topicId?: string, readonly partitions: readonly Requested[] }
   >
   request(requested: Requested): ActorRequest
-  /** An error code that needs no partition to know it; 0 by default. */
+  /** Returns an error code that can be determined without the partition; 0 by default. */
   problem?(requested: Requested): number
-  /** A partition's part of the response before it is known; `errorCode` is set when it never will be. */
+  /** Returns a partition's initial result. Its `errorCode` is set if the partition gives no reply. */
   emptyResult(requested: Requested): PartitionResult
-  /** Fills in the answer for a partition that is to seem empty; without this, clients may not ask about those. */
+  /** Fills in the result for an internal partition, which looks empty. If absent, such partitions get an error. */
   ofEmpty?(requested: Requested, result: PartitionResult): void
-  /** Fills in a reply, and calls `done` now or later. */
+  /** Fills in the result from a reply, and calls `done` now or later. */
   onReply(reply: Reply, result: PartitionResult, done: () => void): void
-  /** Makes the response; `{ topics }` by default. */
+  /** Builds the response; `{ topics }` by default. */
   respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly PartitionResult[] }>): unknown
 }
 
-/** Asks every partition once and answers the exchange with a response made of `[{ name, topicId, partitions }]`, in the order of the request. */
+/**
+ * Sends one request to each distinct partition, and builds the response from `[{ name, topicId, partitions }]` in
+ * request order.
+ */
 export function askPartitions<
   Requested extends { readonly index: number },
   PartitionResult extends { errorCode: number }

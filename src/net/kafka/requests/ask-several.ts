@@ -1,4 +1,4 @@
-/** The shape of requests that concern several actors: each is asked one question, and the client answered when all of them have. */
+/** The pattern of handlers that send one request to each of several actors and respond when all have replied. */
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
@@ -10,7 +10,7 @@ export interface Addressed {
   readonly body: ActorRequest
 }
 
-/** @param respond  makes the response from the replies, in the order of the questions; any of them may be `undeliverable` */
+/** @param respond  builds the response from the replies, in request order; any reply may be `undeliverable` */
 export function askSeveral (
   exchange: Exchange,
   context: RequestContext,
@@ -19,7 +19,7 @@ export function askSeveral (
   respond: (replies: readonly Reply[]) => unknown
 ): void {
   const replies: Reply[] = []
-  // One more than are asked, until all are: an answer may come at once.
+  // The extra count is held until all requests are sent, because a reply may come synchronously.
   let open = requests.length + 1
   const settle = (): void => {
     if (--open > 0) return

@@ -1,6 +1,6 @@
 /**
- * What a client may do, as bits by the numbers of Kafka's AclOperation. Nobody is refused anything here, so it may do all that there is to do
- * with a resource. Some clients hide what they take for forbidden.
+ * The operations that a client may perform, as bits numbered by Kafka's AclOperation. RingMQ has no authorization, so
+ * all operations of a resource type are allowed. Some clients hide the operations that they believe are forbidden.
  */
 const [read, write, create, remove, alter, describe, clusterAction, describeConfigs, alterConfigs, idempotentWrite] = [
   3,
@@ -28,5 +28,5 @@ export const clusterOperations = bits(
 )
 export const topicOperations = bits(read, write, create, remove, alter, describe, describeConfigs, alterConfigs)
 export const groupOperations = bits(read, remove, describe, describeConfigs, alterConfigs)
-/** Where the client has not asked. */
+/** The value for a client that did not request the authorized operations. */
 export const operationsNotRequested = -0x80000000

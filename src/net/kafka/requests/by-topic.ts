@@ -1,10 +1,10 @@
-/** Partitions in a list, as actors are asked for them, and under their topics, as the wire has them. */
+/** Converts the flat partition lists of actors into the per-topic lists of the wire format. */
 interface InTopic {
   readonly topic: string
   readonly partition: number
 }
 
-/** Topics in the order in which they first come; partitions in theirs. */
+/** Groups results by topic. Topics are in order of first occurrence, and partitions keep their order. */
 export function byTopic<Result extends InTopic, Row> (
   results: readonly Result[],
   row: (result: Result) => Row

@@ -1,4 +1,4 @@
-/** The brokers of the cluster and the group that keeps its metadata: who they are, how they do, and which of them are to go. */
+/** The APIs that describe the brokers and the metadata quorum, and that drain and unregister brokers. */
 import {
   noNode,
   type BrokerDrained,
@@ -24,12 +24,12 @@ import { askController } from './ask-controller.ts'
 import { clusterOperations, operationsNotRequested } from './authorized-operations.ts'
 
 const deadlineMs = 30_000
-/** What Kafka's tools call the topic of the metadata, and its name here. */
+/** The name of the metadata topic in Kafka's tools, and its name in RingMQ. */
 const metadataTopics = new Set(['__cluster_metadata', '__metadata'])
 const endpointBrokers = 1
 const endpointControllers = 2
 
-/** All that live; before the controller has said who does, this broker alone. */
+/** Returns the live brokers, or only this broker until the controller has reported any. */
 export function liveBrokers (
   { metadata, options }: RequestContext
 ): ReadonlyArray<Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }> {
@@ -37,7 +37,10 @@ export function liveBrokers (
   return metadata.live.length > 0 ? metadata.live : [{ nodeId, host, port, rack: null }]
 }
 
-/** Whom clients ask for changes of the cluster: the active controller, or this broker while that is not known. Each passes such requests on. */
+/**
+ * Returns the controller id for clients: the active controller, or this broker while none is known. Either works,
+ * because every broker forwards requests to the active controller.
+ */
 export function controllerOf ({ metadata, options }: RequestContext): number {
   const { controller } = metadata.cluster
   return controller === noNode ? options.broker.nodeId : controller
@@ -137,11 +140,11 @@ export function handleDescribeQuorum (
 interface Quorum {
   readonly leader: NodeId
   readonly highWatermark: number
-  /** Wall clock; -1 where there is none: then nothing is said of times. */
+  /** The wall-clock time, or -1 if there is no clock. The response then has no timestamps. */
   readonly nowMs: number
 }
 
-/** The leader is heard of by nobody, and always has everything. */
+/** Describes one replica of the metadata quorum. The leader has no fetch time and is always caught up. */
 function replicaState (
   { nodeId, directoryId, endOffset, silentMs }: QuorumMember,
   { leader, highWatermark, nowMs }: Quorum
@@ -218,7 +221,9 @@ export function handleClusterStatus (
   return true
 }
 
-/** A broker that is a cluster of its own does not register with itself, and is there all the same. */
+/**
+ * Returns the status of this broker if the quorum does not list it: a standalone broker never registers with itself.
+ */
 function unregistered ({ errorCode, brokers }: QuorumDescribed, { metadata }: RequestContext): BrokerStatus[] {
   const own = metadata.broker(metadata.cluster.self)
   if (errorCode !== ErrorCode.NONE || own === undefined || brokers.some(({ nodeId }) => nodeId === own.nodeId)) {

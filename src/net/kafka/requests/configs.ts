@@ -1,4 +1,4 @@
-/** The settings that topics and brokers have: DescribeConfigs and ListConfigResources, answered from this thread's own copy of the metadata. */
+/** DescribeConfigs and ListConfigResources for topics and brokers, served from this thread's copy of the metadata. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { DescribedSetting } from '../../../base/config/setting-value.ts'
 import {
@@ -34,7 +34,7 @@ interface Problem {
 }
 
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
-/** With more resources than this in an answer, the client's next request waits until it is sent. */
+/** If a response has more resources than this, the client's next request waits until the response is sent. */
 const largeResponse = 100
 
 export function handleDescribeConfigs (
@@ -43,7 +43,7 @@ export function handleDescribeConfigs (
   context: RequestContext
 ): boolean {
   const { includeSynonyms, includeDocumentation } = request
-  // A resource that is named again with other keys is answered once, with all of them. A list without keys asks for every setting.
+  // A resource that is listed several times gets one result with all requested keys. No keys means every setting.
   const resources = mergedBy(
     request.resources,
     ({ resourceType, resourceName }) => `${resourceType}/${resourceName}`,
@@ -106,7 +106,10 @@ function describe (
   }
 }
 
-/** Returns a function that describes a topic's settings, given its own ones. Topics share the entries of the broker's defaults. */
+/**
+ * Returns a function that describes all settings of a topic, given its overrides. The entries for the broker's defaults
+ * are shared between topics.
+ */
 export function topicDescriber (
   broker: Settings,
   detail: Detail = {}
@@ -151,7 +154,7 @@ function entryOf (
   }
 }
 
-/** The value in use, followed by the default it replaces. */
+/** Returns the value in use, followed by the default that it overrides. */
 function synonymsOf (setting: DescribedSetting | undefined): readonly Synonym[] {
   if (setting === undefined) return []
   const { name, value, fallback } = setting

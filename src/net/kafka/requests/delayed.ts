@@ -1,4 +1,4 @@
-/** What clients ask of pending messages, other than to store them: their state, another time, their end, a list. */
+/** The APIs that query, reschedule, cancel, commit, roll back and list pending messages. */
 import type { PendingReply, PendingCommand, PendingListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -8,7 +8,7 @@ import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 
-/** Of one partition in one request: the broker answers all of them at once. */
+/** The most messages per partition in one request. The partition handles all of them at once. */
 const messagesMax = 10_000
 export const pageMessagesMax = 1000
 
@@ -26,7 +26,7 @@ interface PendingRequest {
   >
 }
 
-/** Returns the handler of a request that names pending messages and does the same to each of them. */
+/** Returns the handler for an API that applies `action` to each pending message in the request. */
 export function pendingHandler (action: PendingCommand['action']) {
   return (exchange: Exchange, { topics }: PendingRequest, context: RequestContext): boolean => {
     askPartitions(exchange, context, {

@@ -1,6 +1,6 @@
-/** Clients name sets as lists: what is named again is answered once. Otherwise a small request makes an answer without bound. */
+/** Removes duplicates from the lists in requests. Otherwise a small request could cause an unbounded response. */
 
-/** The items with different keys, the first of each, in their order. */
+/** Returns the first item of each key, in the original order. */
 export function distinctBy<T> (items: readonly T[], keyOf: (item: T) => string | number): readonly T[] {
   const first = new Map<string | number, T>()
   for (const item of items) {
@@ -10,7 +10,7 @@ export function distinctBy<T> (items: readonly T[], keyOf: (item: T) => string |
   return first.size === items.length ? items : [...first.values()]
 }
 
-/** As {@link distinctBy}; items of one key become one with what all of them ask for. */
+/** As {@link distinctBy}, but combines the items of each key with `merge`. */
 export function mergedBy<T> (
   items: readonly T[],
   keyOf: (item: T) => string | number,
@@ -22,7 +22,7 @@ export function mergedBy<T> (
     : [...byKey.values()].map(same => same.length === 1 ? same[0]! : merge(same))
 }
 
-/** The keys that are there more than once. */
+/** Returns the keys that occur more than once. */
 export function repeated (keys: readonly string[]): ReadonlySet<string> {
   const seen = new Set<string>()
   return new Set(keys.filter(key => seen.size === seen.add(key).size))

@@ -1,6 +1,6 @@
 /**
- * The one feature that the cluster has levels of: what all its brokers understand, on the wire between them and on disk. Kafka's own name for
- * what follows from it is there for clients, which look for it.
+ * The cluster has one feature level, which says what all its brokers support between each other and on disk. Kafka's
+ * `transaction.version` is derived from that level, because clients look for it.
  */
 import type { FeatureReply } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
@@ -18,11 +18,11 @@ type Features = Pick<
   'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'
 >
 
-/** At version 2 producers have another epoch for each transaction, and make partitions take part by writing to them. */
+/** At version 2, a producer's epoch rises with each transaction, and a write adds its partition to the transaction. */
 const transactionFeature = 'transaction.version'
 const transactionVersion = 2
 
-/** What ApiVersions says of it. The level only ever rises, so it is its own epoch. */
+/** Returns the feature fields of ApiVersions. The level only rises, so it also serves as the features epoch. */
 export function describeFeatures ({ options, metadata }: RequestContext): Features {
   const { featureLevel } = metadata.cluster
   const { min, max } = options.features ?? featureRange
@@ -43,7 +43,7 @@ export function describeFeatures ({ options, metadata }: RequestContext): Featur
     : { supportedFeatures, finalizedFeaturesEpoch: featureLevel, finalizedFeatures }
 }
 
-/** Raises the level, for good. All of the request is done or nothing. */
+/** Raises the feature level, which cannot be undone. The request succeeds or fails as a whole. */
 export function handleUpdateFeatures (
   exchange: Exchange,
   request: RequestOf<typeof updateFeatures>,

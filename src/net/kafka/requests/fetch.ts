@@ -1,12 +1,13 @@
 /**
- * Fetch: asks each partition where its bytes lie, waits for enough of them, reads them on this thread, and answers.
+ * Fetch: asks each partition where its bytes are (the plan), waits until there are enough, reads them on this thread,
+ * and responds.
  *
  * ```
- *  plan ----> enough, or nothing to wait for ----> read ----> answer
+ *  plan ----> enough, or nothing to wait for ----> read ----> respond
  *    ^  \                                           ^
  *    |   not enough                                 | time is up
  *    |    v                                         |
- *    +-- watch: each partition answers again when it has more for clients
+ *    +-- watch: each partition replies again when it has more for clients
  * ```
  */
 import { noActor, noNode } from '../../../actors/controller/messages.ts'
@@ -32,17 +33,17 @@ type Request = RequestOf<typeof fetch>
 type Response = ResponseOf<typeof fetch>
 type PartitionResponse = Response['topics'][number]['partitions'][number]
 
-/** Bytes of one answer, whatever the client asks for: what one answer holds of the read memory. */
+/** The maximum response size, whatever the client requests. It limits the read memory that one response holds. */
 const responseBytesMax = 8 * 1024 * 1024
 const maxWaitMsMax = 300_000
-/** A partition that moves is asked again after so long, where it is then. */
+/** The delay before a partition that is moving to another thread is asked again. */
 const retryMs = 5
-/** A partition answers a plan at once; one that does not within this is gone. */
+/** A partition returns a plan at once, so one that takes longer than this is considered gone. */
 const planDeadlineMs = 30_000
 
 interface Part {
   readonly target: FetchTarget
-  /** {@link noActor} where there is an error, or nothing to be read ever. */
+  /** {@link noActor} if the partition is unknown, not on this broker, or internal and therefore always empty. */
   readonly actor: ActorId
   readonly topicId: TopicId | undefined
   errorCode: number
@@ -51,17 +52,17 @@ interface Part {
   logStartOffset: number
   plan: Fetched['plan']
   diverging: NonNullable<Fetched['diverging']> | null
-  /** Where the client is to read instead, {@link noNode}: here. */
+  /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId
-  /** As the request's sums have it. */
+  /** `hasUpdate` and `plannedBytes` are this part's current share of the request's totals. */
   hasUpdate: boolean
   plannedBytes: number
   lease: ReadLease | undefined
-  /** A question is open at the partition. */
+  /** Whether a request to the partition is in flight. */
   waiting: boolean
-  /** Of that question. */
+  /** The correlation of the request in flight. */
   correlation: number
-  /** Of that question: it is answered when something for clients ends above. */
+  /** The partition replies to the request in flight once the client can read beyond this offset. */
   beyond: number
 }
 
@@ -110,18 +111,21 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   readonly #bytesMin: number
   readonly #bytesMax: number
   readonly #waitMs: number
-  /** It wants nothing of transactions that were aborted, or may still be. */
+  /** Whether the isolation level is read_committed, which excludes aborted and open transactions. */
   readonly #committedOnly: boolean
-  /** Where the client stands; '' where followers do not answer it, or its version cannot say it. */
+  /** The client's rack; '' if follower reads are disabled or the request names no rack. */
   readonly #rack: string
   readonly #parts: Part[]
-  /** Plans or reads to come, and one more while requests are being sent. */
+  /** The number of outstanding plans or reads, plus one while requests are being sent. */
   #open = 1
   #phase: 'plan' | 'watch' | 'read' = 'plan'
   #timer: TimerId | undefined
-  /** Parts whose partition moved while it was watched. */
+  /** The parts whose partition moved while it was watched. */
   #moved: number[] = []
-  /** Parts of which there is something to say at once, and bytes that the others have: kept up to date, as each answer asks for them. */
+  /**
+   * The number of parts that call for an immediate response, and the planned bytes of the other parts. Both are running
+   * totals, because they are checked after every reply.
+   */
   #updatedParts = 0
   #plannedBytes = 0
   /** Bytes copied out of partitions' memory. */
@@ -195,7 +199,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     const replicaOk = this.#rack !== ''
-    // The answer may come before this returns.
+    // The reply may come before this call returns.
     const correlation = this.#context.gateway.request(
       this,
       i,
@@ -232,13 +236,13 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       part.plan = plan
       if (plan?.memory !== undefined) this.#copy(part, plan, plan.memory)
     } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
-      // The partition goes to another thread while this waits: nothing is lost, it is asked again there.
+      // The partition is moving to another thread. Nothing is lost, so the watch is repeated there.
       this.#open--
       if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(retryMs, { timeUp: () => this.#watchMoved() })
       return
     } else {
       this.#dropCopy(part)
-      // Consumers know what to do with this error only: ask for the leader, and then again.
+      // This is the only error that consumers handle well: they look up the leader and retry.
       part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     this.#count(part)
@@ -259,7 +263,10 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     return nodeId === noNode || session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
   }
 
-  /** Bytes lent out of a partition's memory are valid only now. They are copied as far as the answer has room for them: the file has them too. */
+  /**
+   * Copies the bytes that a partition lends from its memory, because they are valid only during this call. Bytes that
+   * do not fit into the response are not copied; they are also in the file.
+   */
   #copy (part: Part, plan: NonNullable<Part['plan']>, memory: Uint8Array): void {
     if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) {
       part.lease = this.#context.reader.copy(memory)
@@ -282,7 +289,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     }
     this.#phase = 'watch'
     this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
-    // An answer may come while later partitions are still being asked; nothing is left to ask then.
+    // A reply may end the watch phase during this loop, in which case the remaining partitions are skipped.
     for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) this.#watch(i)
   }
 
@@ -290,7 +297,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#ask(i, this.#shownEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs)
   }
 
-  /** Exclusive: what the client may read of this partition. */
+  /** Returns the exclusive end of the offsets that the client may read from this partition. */
   #shownEnd ({ highWatermark, lastStableOffset }: Part): number {
     return this.#committedOnly ? lastStableOffset : highWatermark
   }
@@ -308,10 +315,11 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     } else if (this.#shownEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
       this.#watch(i)
     }
-    // Else the partition had no room for one that waits, and answered at once: asking again would go round in a circle until time is up.
+    // Otherwise the partition had no capacity for another watcher and replied at once. Watching again would spin until
+    // the timeout.
   }
 
-  /** The client has waited long enough, or is gone. A timer that was due before it was cancelled says so too late. */
+  /** Ends the wait after the timeout or a disconnect. A timer that was due when it was cancelled is ignored. */
   timeUp (): void {
     if (this.#phase !== 'watch') return
     this.#stopWatching()
@@ -323,7 +331,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   #stopWatching (): void {
-    // First of all: where an answer is given up, others may be handled at once.
+    // Set the phase first, because forgetting a request can cause other replies to be handled synchronously.
     this.#phase = 'read'
     if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
     for (const part of this.#parts) {
@@ -339,12 +347,12 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#open = 0
   }
 
-  /** Whether there is something to say: an error, another place to read from, or as many bytes as the client wants at least. */
+  /** Whether to respond now: a part has an error, a diverging epoch or a redirect, or `minBytes` is reached. */
   #enough (): boolean {
     return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
   }
 
-  /** Takes a part that has changed into the sums, in place of what it was. */
+  /** Updates the request's totals after a part has changed. */
   #count (part: Part): void {
     const { errorCode, plan, diverging, readReplica, target } = part
     const hasUpdate = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
@@ -357,7 +365,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   #read (): void {
     this.#phase = 'read'
-    // One more than there are reads, until all have been begun.
+    // The extra count is held until all reads have started.
     this.#open = 1
     if (this.#exchange.session.connection.closed) {
       for (const part of this.#parts) this.#dropCopy(part)
@@ -442,7 +450,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         logStartOffset,
         divergingEpoch: diverging,
         currentLeader,
-        // What they wrote is not among the records: some clients take out the wrong ones.
+        // Aborted records are already filtered out, because some clients drop the wrong records when they filter.
         abortedTransactions: this.#committedOnly ? none : null,
         preferredReadReplica: readReplica,
         records
@@ -454,7 +462,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     )
   }
 
-  /** The answer has left, or never will. */
+  /** Called when the response has been sent or never will be. */
   release (): void {
     for (const part of this.#parts) part.lease?.release()
     this.#exchange.session.fetchEnded()

@@ -1,4 +1,4 @@
-/** FindCoordinator: who runs a group, or the transactions of an id. The topic that these live in is made when somebody asks for the first time. */
+/** FindCoordinator, for groups and transactional ids. The first request creates the coordinators' internal topic. */
 import type { TopicsCreated } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../base/domain/internal-topics.ts'
@@ -21,7 +21,7 @@ interface Found {
 
 const keyTypeGroup = 0
 const keyTypeTransaction = 1
-/** A client waits this long for the topic's partitions to have leaders; then it asks again. */
+/** How long a request waits for the new topic's partitions to have leaders. After that the client retries. */
 const makeTopicMs = 5000
 
 const notFound = (errorCode: number, errorMessage: string): Found => ({
@@ -54,13 +54,13 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
   return true
 }
 
-/** Where coordinators of this type keep what they know, if that has to be made first. */
+/** Returns the internal topic for this type of coordinator, if it still has to be created. */
 function missingTopic (keyType: number, { coordinators, transactions }: Gateway): InternalTopic | undefined {
   if (keyType === keyTypeGroup) return coordinators.isTopicMissing ? groupsTopic : undefined
   return keyType === keyTypeTransaction && transactions.isMissing ? transactionsTopic : undefined
 }
 
-/** @param problem  why there is no coordinator, if there is none */
+/** @param problem  the error message in case there is no coordinator */
 function findOne (
   keyType: number,
   key: string,
@@ -69,7 +69,8 @@ function findOne (
   problem: string
 ): Found {
   if (keyType === keyTypeTransaction && !transactions.isKnown) {
-    // Clients that speak version 4 show the message. librdkafka, which does not, asks again and again unless it is told that it may not.
+    // Clients that use version 4 show the message. librdkafka uses an older version, and retries for ever unless it
+    // gets an authorization error.
     return notFound(
       version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
       'this broker has no transactions'

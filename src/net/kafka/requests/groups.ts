@@ -1,4 +1,4 @@
-/** The group APIs: translated to the coordinator's messages and back. */
+/** Translates the group APIs to the coordinator's messages and back. */
 import type { TopicImage } from '../../../actors/controller/messages.ts'
 import type {
   DescribedGroup,
@@ -36,7 +36,7 @@ import { groupOperations, operationsNotRequested } from './authorized-operations
 import { mergedBy } from './distinct.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 
-/** Of the errors that mean "look again" this is the only one that Java's consumers do not take for the end of everything when they fetch offsets. */
+/** The only one of the coordinator lookup errors that Java consumers do not treat as fatal in OffsetFetch. */
 const tryAgain = ErrorCode.NOT_COORDINATOR
 
 /** A join or sync waits for the other members, up to the longest of their rebalance timeouts. */
@@ -203,7 +203,9 @@ interface RequestedGroup {
     null
 }
 
-/** Each group, each topic of it and each partition of that once. Where one of them asks for all topics, all it is. */
+/**
+ * Removes duplicate groups, topics and partitions. If any entry of a group requests all topics, the result does too.
+ */
 function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
     groupId: same[0]!.groupId,
@@ -257,18 +259,20 @@ export function handleOffsetFetch (
         }))
       ])
     )
-    // This broker has heard of it since it asked the coordinator, which was asked about an older topic of that name, or about none.
+    // Whether this broker learned of the topic after it sent the request. The coordinator was then asked about an older
+    // topic of that name, or about none.
     const isNewer = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
-    // The group has committed in a topic that is not known here. If that is not certainly deleted, "nothing committed" could be wrong, and a
-    // consumer that believed it would skip or repeat records.
+    // The group has offsets in a topic that this broker does not know. Unless that topic is certainly deleted,
+    // reporting no offset could be wrong and make a consumer skip or repeat records.
     const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
     const errorCode =
       fetched.errorCode === ErrorCode.NONE && (isBehind || requested.topics?.some(topic => isNewer(imageOf(topic))))
         ? tryAgain
         : fetched.errorCode
     if (errorCode !== ErrorCode.NONE) {
-      // Version 1 has no place for an error of the group: each partition carries it. aiokafka and sarama look for it only there, also in
-      // later versions. librdkafka, which uses 7 and later, asks again for unstable partitions, and never for others with an error or missing ones.
+      // Version 1 has no group-level error, so each partition carries the error. aiokafka and sarama look only there,
+      // even in later versions. librdkafka, which uses version 7 and later, retries unstable partitions, but never
+      // missing partitions or those with another error.
       const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
       return { groupId, errorCode, topics: requested.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
     }
@@ -410,7 +414,7 @@ export function handleDescribeGroups (
     }),
     respond: (groups): Response => ({
       groups: groups.map(({ groupId, errorCode, state, protocolType, protocolName, members }) => ({
-        // Earlier versions take a group that is not there for a dead one.
+        // Before version 6, a group that does not exist is reported as dead.
         ...errorCode === ErrorCode.NONE && state === 'Dead' && exchange.version >= 6
           ? { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `there is no group ${groupId}` }
           : { errorCode },
@@ -433,7 +437,7 @@ export function handleDescribeGroups (
   return true
 }
 
-/** Of this broker: clients ask all of them. */
+/** Lists only the groups of this broker. Clients send the request to every broker. */
 export function handleListGroups (
   exchange: Exchange,
   request: RequestOf<typeof listGroups>,
@@ -441,14 +445,14 @@ export function handleListGroups (
 ): boolean {
   type Response = ResponseOf<typeof listGroups>
   const { statesFilter: states, typesFilter: types } = request
-  // A thread coordinates nothing by itself: tools ask all brokers, and would list each group several times.
+  // A thread's own address lists no groups. Tools query every node, and would show each group several times.
   const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
   const requests = targets.map(target => ({ target, body: { kind: 'list-groups', states, types } as const }))
   askSeveral(exchange, context, requests, groupDeadlineMs, (replies): Response => {
     const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)
     const byId = new Map(groups.map(group => [group.groupId, group]))
     return {
-      // With this a client asks the broker again; what it has got so far it may show.
+      // On this error a client retries, and may show the groups that it has received so far.
       errorCode: replies.some(({ kind }) => kind === 'undeliverable')
         ? ErrorCode.COORDINATOR_NOT_AVAILABLE
         : ErrorCode.NONE,

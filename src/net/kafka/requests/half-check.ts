@@ -1,10 +1,10 @@
 /**
- * HalfCheck: a producer waits at many partitions for half messages that it is to decide.
+ * HalfCheck: a producer long-polls many partitions for half messages that it must commit or roll back.
  *
  * ```
- *  ask all partitions -> one has messages, or an error; or time is up -> the others are told to answer now -> all have: answer the client
+ *  poll all partitions -> one has messages or an error, or time is up -> end the other polls -> all replied: respond
  * ```
- * Nobody is given up unheard: a check that a partition hands out is one of few.
+ * The handler waits for every reply instead of dropping it, because a message gets only a limited number of checks.
  */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { HalfPolled, HalfPollEnd } from '../../../actors/partition/messages.ts'
@@ -27,7 +27,7 @@ type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partition
 const partitionsMax = 10_000
 const checksMax = 100
 const waitMsMax = 300_000
-/** A partition that is told to answer does so at once; one that does not within this is gone. */
+/** A partition replies at once when its poll is ended, so one that takes longer than this is considered gone. */
 const responseTimeoutMsMax = 30_000
 
 interface Part {
@@ -48,7 +48,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
   readonly #context: RequestContext
   readonly #parts: Part[] = []
   readonly #topics: ResponseOf<typeof halfCheck>['topics']
-  /** Answers to come, and one more while questions are being asked. */
+  /** The number of outstanding replies, plus one while requests are being sent. */
   #open = 1
   #isEnded = false
   #timer: TimerId | undefined
@@ -87,7 +87,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
         const part = this.#parts[i]!
         this.#open++
         part.isOpen = true
-        // The answer may come before this returns.
+        // The reply may come before this call returns.
         part.correlation = this.#context.gateway.request(
           this,
           i,
@@ -109,14 +109,14 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
       const { errorCode, messages, records } = reply as HalfPolled
       result.errorCode = errorCode
       result.messages = messages
-      // Borrowed: the answer leaves later.
+      // The records are borrowed and the response is sent later, so they are copied.
       result.records = messages.length === 0 ? null : records.slice()
     } else result.errorCode = undeliverableCode(reply as Undeliverable)
     if (result.errorCode !== ErrorCode.NONE || result.records !== null) this.timeUp()
     this.#settle()
   }
 
-  /** Also when there is something to say. */
+  /** Ends all polls. Called on the timeout, and also as soon as a partition has messages or an error. */
   timeUp (): void {
     if (this.#isEnded) return
     this.#isEnded = true

@@ -1,7 +1,7 @@
 /**
- * A client that waits for jobs. If its connection ends, so does its wait, and the leader takes back the jobs that it
- * has not sent yet. Jobs that come all the same stay reserved: the client may have got them with the same token over
- * another connection, and would share them with the next worker if they were given back.
+ * A client's request for jobs. If the connection ends, so does the wait, and the leader takes back the jobs that it has
+ * not sent yet. Jobs that still arrive stay reserved: the client may have received them with the same token over
+ * another connection, and releasing them would give them to a second worker.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
@@ -17,7 +17,7 @@ export class JobClaim implements Requester, Work {
   readonly #target: ActorId
   readonly #token: number
 
-  /** @param target  who leads the jobs */
+  /** @param target  the leader of the job queue */
   constructor (exchange: Exchange, context: RequestContext, target: ActorId, token: number) {
     this.#exchange = exchange
     this.#context = context
@@ -36,11 +36,11 @@ export class JobClaim implements Requester, Work {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
     const { errorCode, jobs } = reply as JobsClaimed
-    // The answer leaves later than the memory of the bodies is somebody else's.
+    // The bodies are borrowed and the response is sent later, so they are copied.
     this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: job.body.slice() })) })
   }
 
-  /** The jobs that are there by now are the answer. */
+  /** Tells the leader to reply now, with the jobs that it has so far. */
   stopWaiting (): void {
     this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token })
   }

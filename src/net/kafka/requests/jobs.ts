@@ -1,4 +1,6 @@
-/** The job queue for clients of Kafka's protocol. Their requests go to the broker that leads `__jobs`; the topic is made when somebody asks for it first. */
+/**
+ * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
+ */
 import type { ActorRequest } from '../../gateway/actor-request.ts'
 import {
   isRepeatable,
@@ -36,7 +38,7 @@ const waitMsMax = 60_000
 const makeTopicMs = 5000
 const jobsMax = 10_000
 const tubesMax = 100_000
-/** beanstalkd's limit, and that of the log's format. */
+/** The maximum length of a tube name, in beanstalkd and in the log format. */
 const tubeBytesMax = 200
 const uint32Max = 2 ** 32 - 1
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
@@ -94,7 +96,7 @@ export function handleJobFinish (
     )
   if (!isSound) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const target = leaderOf(context)
-  // Without the topic there is no job either.
+  // If the topic does not exist, neither does the job, so the topic is not created here.
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   askSeveral(
     exchange,
@@ -188,11 +190,17 @@ function askLeader<R extends Reply> (
   return true
 }
 
-/** What was asked for may have been done before the leader ended. By its usual error clients would take it for refused, and ask again. */
+/**
+ * Maps the error of a request that the leader may have applied before it stopped. Clients would take
+ * NOT_LEADER_OR_FOLLOWER for a rejection and retry.
+ */
 const unknown = (errorCode: number): number =>
   errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
 
-/** Returns whom to ask. Undefined: the client has its answer, or gets it when there is a topic. */
+/**
+ * Returns the local leader. Returns undefined if the client has got an error response instead, or will get one after
+ * the attempt to create the topic.
+ */
 function leaderFor (exchange: Exchange, context: RequestContext): ActorId | undefined {
   const target = leaderOf(context)
   if (target === undefined) makeTopic(exchange, context)
@@ -201,7 +209,7 @@ function leaderFor (exchange: Exchange, context: RequestContext): ActorId | unde
   return undefined
 }
 
-/** Undefined: there is no topic yet; {@link noActor}: another broker leads, or nobody. */
+/** Returns undefined if the topic does not exist yet, and {@link noActor} if this broker is not the leader. */
 function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   const topic = metadata.byName(jobsTopic.name)
   if (topic === undefined || !isInternal(topic)) return undefined
@@ -209,7 +217,7 @@ function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   return leader === metadata.cluster.self ? actor : noActor
 }
 
-/** Clients ask again when it has a leader. */
+/** Creates the topic. On success the client gets LEADER_NOT_AVAILABLE, so that it retries at the new leader. */
 function makeTopic (exchange: Exchange, context: RequestContext): void {
   askController(
     exchange,
@@ -231,5 +239,5 @@ function reject (exchange: Exchange, errorCode: ErrorCode): true {
 
 const isTube = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= tubeBytesMax
 
-/** The answer leaves later than the memory of the body is somebody else's. */
+/** Copies a job's body, because the body is borrowed and the response is sent later. */
 const owned = <Job extends { readonly body: Uint8Array }>(job: Job): Job => ({ ...job, body: job.body.slice() })

@@ -1,6 +1,7 @@
 /**
- * Where a client that asked the wrong broker finds a partition's leader, told with the refusal: it goes there at once, instead of
- * asking for metadata first. A hint from an image that is behind does no harm: clients leave one with an older epoch than theirs alone.
+ * Adds a partition's current leader to the error for a client that contacted the wrong broker. The client can then go
+ * to the leader without a Metadata request. A hint from stale metadata does no harm, because clients ignore a hint with
+ * an older epoch than their own.
  *
  * Source: KIP-951.
  */
@@ -16,7 +17,7 @@ export interface Leader {
   readonly leaderEpoch: number
 }
 
-/** The hints of one answer. */
+/** The leader hints of one response. */
 export class LeaderHints {
   readonly #metadata: MetadataCache
   readonly #threads: ThreadAddresses | undefined
@@ -27,7 +28,9 @@ export class LeaderHints {
     this.#threads = options.threads
   }
 
-  /** The leader to go to after this error; null where it is none of the leader's, or the leader is not known here. */
+  /**
+   * Returns the leader to use after this error, or null if the error is not about leadership or the leader is unknown.
+   */
   of (errorCode: number, partition: PartitionImage | undefined): Leader | null {
     if (errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER && errorCode !== ErrorCode.FENCED_LEADER_EPOCH) return null
     if (partition === undefined || partition.leader === noNode) return null
@@ -38,22 +41,22 @@ export class LeaderHints {
   }
 
   #broker (errorCode: number, leader: NodeId): ClientNode | undefined {
-    // The partition here has just said that it does not lead: the image has yet to learn of it.
+    // The local partition has just replied that it does not lead, so the metadata is stale.
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && leader === this.#metadata.cluster.self) return undefined
     const broker = this.#metadata.broker(leader)
     return broker?.fenced === false ? broker : undefined
   }
 
-  /** The thread that runs the partition, if clients can go there and it is not this one. */
+  /** Returns the thread that runs the partition, if it has its own address and is not this thread. */
   #otherThread (partition: PartitionImage): ClientNode | undefined {
     const isOwn = partition.leader === this.#metadata.cluster.self
-    // Without an actor it has left this broker, and the image has yet to learn who leads.
+    // A partition without an actor has left this broker, and the metadata does not have its new leader yet.
     if (isOwn && (partition.actor === noActor || this.#threads?.isHere(partition.actor) === true)) return undefined
     const id = this.#threads?.leaderOf(partition, this.#metadata)
     return id === undefined ? undefined : this.#threads!.nodes(this.#metadata).find(({ nodeId }) => nodeId === id)
   }
 
-  /** The addresses of all leaders that were named. */
+  /** The addresses of all leaders in the hints. */
   get endpoints (): Array<{ nodeId: number, host: string, port: number, rack: string | null }> {
     return [...this.#nodes.values()].map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack }))
   }

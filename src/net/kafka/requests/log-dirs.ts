@@ -1,4 +1,6 @@
-/** DescribeLogDirs: the replicas on this broker and their sizes, which tools show, and ask for before they move partitions. */
+/**
+ * DescribeLogDirs: the replicas on this broker and their sizes. Tools show them, and read them before reassignments.
+ */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { LogDescribed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
@@ -14,7 +16,7 @@ export function handleDescribeLogDirs (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof describeLogDirs>
-  // Tools ask all brokers and add up what they say: a thread holds nothing that its broker does not tell.
+  // Tools add up the results of all nodes, so a thread's own address reports nothing. The broker's address reports all.
   if (exchange.session.thread !== undefined) {
     exchange.respond({ results: [] } satisfies Response)
     return true
@@ -36,7 +38,7 @@ export function handleDescribeLogDirs (
       Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag })
       done()
     },
-    // A replica that does not answer has no size to tell, and the response no place for its error.
+    // A replica that fails is omitted, because the response has no per-partition error field.
     respond: (topics): Response => ({
       results: [{
         errorCode: ErrorCode.NONE,

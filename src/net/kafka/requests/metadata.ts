@@ -1,4 +1,4 @@
-/** Metadata and DescribeTopicPartitions, answered from this thread's own copy of the metadata. */
+/** Metadata and DescribeTopicPartitions, served from this thread's copy of the metadata. */
 import type { PartitionImage, TopicImage, TopicsCreated } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
@@ -22,13 +22,13 @@ type MetadataTopic = MetadataResponse['topics'][number]
 type PagedRequest = RequestOf<typeof describeTopicPartitions>
 type PagedResponse = ResponseOf<typeof describeTopicPartitions>
 
-/** Partitions of an answer above which the next request of its client waits. */
+/** If a response has more partitions than this, the client's next request waits until the response is sent. */
 const largePartitions = 1000
-/** A client that asked for a topic which is created by that waits this long for its partitions to have leaders. */
+/** How long a request that auto-creates a topic waits for the partitions to have leaders. */
 const autoCreateMs = 5000
 
 export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
-  // Version 0 has no null: there an empty list asks for all topics.
+  // Version 0 has no null, so an empty list means all topics.
   const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
   const missing = namesToCreate(request, context)
   if (missing.length === 0) {
@@ -51,7 +51,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
     autoCreateMs * 2,
     () => describe(request, context),
     (reply: TopicsCreated) => {
-      // The controller may have refused one of the names; the others are in the image by now.
+      // The controller may have rejected some of the topics. The others are in the metadata by now.
       const rejected = new Map(
         reply.results.filter(result =>
           result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
@@ -112,7 +112,7 @@ function describe (request: MetadataRequest, context: RequestContext): MetadataR
   }
 }
 
-/** @param threads  where clients are to go, rather than to any thread */
+/** @param threads  if given, leaders are reported as individual threads instead of brokers */
 function describeTopic (topic: TopicImage, context: RequestContext, threads?: ThreadAddresses): MetadataTopic {
   const { name, id } = topic
   const internal = isInternal(topic)
@@ -129,14 +129,14 @@ function describePartition (
   threads: ThreadAddresses | undefined
 ): MetadataTopic['partitions'][number] {
   const { term, leader, replicas, isr, adding, removing, offline } = partition
-  // A leader on a broker that is fenced cannot be reached: clients wait for the next one.
+  // A leader on a fenced broker is unreachable, so clients are told to wait for the next leader.
   const isLed = metadata.broker(leader)?.fenced === false
   return {
     errorCode: isLed ? ErrorCode.NONE : ErrorCode.LEADER_NOT_AVAILABLE,
     index,
     leaderId: isLed ? threads?.leaderOf(partition, metadata) ?? leader : -1,
     leaderEpoch: term === 0 ? -1 : term,
-    // While replicas come and go, both are replicas.
+    // During a reassignment, both the old and the new replicas are listed.
     replicaNodes: adding.length + removing.length === 0
       ? replicas
       : [...new Set([...replicas, ...adding, ...removing])],

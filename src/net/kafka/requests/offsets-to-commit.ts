@@ -1,10 +1,13 @@
-/** The offsets that a client commits, with or without a transaction, as the group's coordinator is told of them. */
+/** Converts the offsets that a client commits, with or without a transaction, for the group coordinator. */
 import type { OffsetCommit } from '../../../actors/groups/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../request-context.ts'
 
-/** Commits are many: what names meant so long ago must do for them. Whoever fetches offsets first, as consumers do, has made it certain anyway. */
+/**
+ * Commits are frequent, so they resolve topic names with metadata up to this old. Consumers fetch their offsets first,
+ * which refreshes the metadata anyway.
+ */
 export const currentMs = 1000
 
 type Topics = OffsetCommit['topics']
@@ -12,7 +15,7 @@ type Partition = Topics[number]['partitions'][number]
 
 interface RequestedTopic {
   readonly name: string
-  /** Left out in versions that name topics only. */
+  /** Absent in the versions that identify topics only by name. */
   readonly topicId?: string
   readonly partitions: ReadonlyArray<
     {
@@ -29,15 +32,18 @@ interface TopicResults {
 }
 
 export interface OffsetsToCommit {
-  /** For the coordinator. */
+  /** The offsets to send to the coordinator. */
   readonly topics: Topics
-  /** @param codeOf  the coordinator's answer for each of its partitions, in order */
+  /** @param codeOf  returns the coordinator's error code for the nth partition in `topics` */
   respond(codeOf: (part: number) => number): TopicResults
-  /** A topic was deleted meanwhile, and takes its offsets with it. The client may have read a new one of that name. */
+  /** Whether a topic, and so its offsets, was deleted meanwhile. The client may have read a new topic of that name. */
   isLost(): boolean
 }
 
-/** Topics and partitions that do not exist are answered here; the coordinator gets the rest. @param unknown  the error for a topic that does not exist */
+/**
+ * Rejects unknown topics and partitions, and collects the rest for the coordinator.
+ * @param unknown  the error for a topic that does not exist
+ */
 export function offsetsToCommit (
   requested: readonly RequestedTopic[],
   unknown: number,

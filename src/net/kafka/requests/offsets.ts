@@ -1,4 +1,4 @@
-/** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: what partitions say of their offsets and of who wrote them. */
+/** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: the offsets and producers of partitions. */
 import {
   type EpochEnded,
   type ListedOffset,
@@ -16,7 +16,10 @@ import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 
-/** The first version that has each question other than a moment, by its number; -6 asks which records are still to be tiered: none ever. */
+/**
+ * The first ListOffsets version that supports each special timestamp. -6 queries the first record that still has to be
+ * tiered, of which RingMQ never has any.
+ */
 const firstVersion: Readonly<Record<number, number>> = {
   [offsetQuery.latest]: 0,
   [offsetQuery.earliest]: 0,
@@ -26,10 +29,10 @@ const firstVersion: Readonly<Record<number, number>> = {
   [-6]: 11
 }
 
-/** Questions of which the answer is 0 where no record has ever been. */
+/** The special timestamps whose offset is 0 in a partition that never had records. */
 const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest, offsetQuery.earliestLocal]
 
-/** The offset of a point in time, of the start or of the end of each partition. */
+/** Returns the offset of a timestamp, of the start or of the end in each partition. */
 export function handleListOffsets (
   exchange: Exchange,
   { topics, isolationLevel }: RequestOf<typeof listOffsets>,
@@ -59,7 +62,7 @@ export function handleListOffsets (
     },
     onReply: (reply, result, done) => {
       const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
-      // Clients of earlier versions do not know the error, and would give up. Both mean: ask again.
+      // Before version 5, clients do not know this error and would give up. Both errors mean that they should retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
         : errorCode
@@ -80,7 +83,7 @@ export function handleListOffsets (
   return true
 }
 
-/** Where a leader epoch ended, by which a consumer finds out whether what it read was undone. */
+/** Returns the end offset of a leader epoch, by which a consumer detects that the log was truncated. */
 export function handleOffsetForLeaderEpoch (
   exchange: Exchange,
   { topics }: RequestOf<typeof offsetForLeaderEpoch>,
@@ -99,7 +102,7 @@ export function handleOffsetForLeaderEpoch (
   return true
 }
 
-/** The idempotent producers that each partition remembers, and what they have open. */
+/** Returns the idempotent producers that each partition remembers, and their open transactions. */
 export function handleDescribeProducers (
   exchange: Exchange,
   request: RequestOf<typeof describeProducers>,
@@ -117,7 +120,7 @@ export function handleDescribeProducers (
       errorCode: ErrorCode.NONE,
       activeProducers: []
     }),
-    // Kafka's tool looks for hanging transactions in all topics.
+    // Kafka's tool looks for hanging transactions in all topics, so internal topics must not fail.
     ofEmpty: () => {},
     onReply: (reply, result, done) => {
       const { errorCode, producers } = reply as ProducersDescribed
@@ -133,7 +136,7 @@ export function handleDescribeProducers (
   return true
 }
 
-/** Gives up what lies below an offset. */
+/** Deletes the records below an offset. */
 export function handleDeleteRecords (
   exchange: Exchange,
   { topics }: RequestOf<typeof deleteRecords>,

@@ -1,4 +1,7 @@
-/** Messages that stay in order within their group: which partition a group belongs to, and a Produce that finds it out by itself. */
+/**
+ * The APIs for ordered messages. OrderedSlots maps the slots of message groups to partitions, and OrderedProduce routes
+ * each message group to its partition on the broker.
+ */
 import type { SlotsAssigned, TopicImage } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
@@ -32,7 +35,7 @@ export function handleOrderedSlots (
     exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST })
   } else {
     const partitions = partitionsOf(topic, slots.length === 0 ? allSlots : slots)
-    // A slot never changes its partition: what this thread has heard is right, however old.
+    // A slot never changes its partition, so an assignment in this thread's metadata is correct however old it is.
     if (slots.length === 0 || !partitions.includes(-1)) exchange.respond({ errorCode: ErrorCode.NONE, partitions })
     else {
       askController<SlotsAssigned, object>(
@@ -87,7 +90,7 @@ export function handleOrderedProduce (
       }))
     }, context)
   }
-  // The batches are gone with this turn: the client sends them again.
+  // The batches are valid only during this turn, so the client must resend them once the slots are assigned.
   askSeveral(
     exchange,
     context,

@@ -1,4 +1,4 @@
-/** Produce, and the same for delayed and half messages: hands each batch to its partition and answers when all of them have. */
+/** Produce, DelayedProduce and HalfPrepare: passes each batch to its partition and responds when all have replied. */
 import { noActor, type TopicImage } from '../../../actors/controller/messages.ts'
 import type { Append, Appended } from '../../../actors/partition/messages.ts'
 import { DelayProblem, delayErrorCode, delayProblemText } from '../../../base/domain/delay-problem.ts'
@@ -23,7 +23,7 @@ type Response = ResponseOf<typeof produce>
 type PartitionResponse = Response['topics'][number]['partitions'][number]
 type TopicRequest = Request['topics'][number]
 type Result = { -readonly [K in keyof PartitionResponse]: PartitionResponse[K] } & { badRecord?: number }
-/** What headers make of messages. */
+/** Whether record headers turn the messages into delayed messages or half messages. */
 type HeaderUse = Required<Pick<Append, 'delays' | 'prepares'>>
 interface TopicResult {
   readonly name: string
@@ -35,10 +35,10 @@ const ordinary: HeaderUse = { delays: false, prepares: false }
 const delayed: HeaderUse = { delays: true, prepares: false }
 const prepared: HeaderUse = { delays: false, prepares: true }
 
-/** From this version on a partition takes part in a transaction with the first batch that it gets. */
+/** From this version on, the first batch that a partition gets adds the partition to the transaction. */
 const joiningVersion = 12
 
-/** What a client of this version knows for an error that only transactions have. */
+/** Maps a transaction error to one that a client of this version knows. */
 function errorFor (version: number, errorCode: number): number {
   if (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < 11) return ErrorCode.INVALID_TXN_STATE
   return errorCode === ErrorCode.CONCURRENT_TRANSACTIONS && version < joiningVersion
@@ -46,15 +46,15 @@ function errorFor (version: number, errorCode: number): number {
     : errorCode
 }
 
-/** A client that names no timeout, or a silly one, waits at most this long. */
+/** The longest wait. It applies if the client's timeout is larger or not positive. */
 const timeoutMsMax = 120_000
 
-/** @returns false: no credit at a partition; offered again when there is */
+/** @returns false if a partition has no credit; the request is offered again when there is credit */
 export function handleProduce (exchange: Exchange, request: Request, context: RequestContext): boolean {
   return start(new ProduceRequest(exchange, request, context, ordinary))
 }
 
-/** As {@link handleProduce}: all replicas must have the batch, and headers delay its messages in any topic. */
+/** As {@link handleProduce} with `acks=all`. Delay headers take effect whatever the topic's settings. */
 export function handleDelayedProduce (
   exchange: Exchange,
   { timeoutMs, topics }: RequestOf<typeof delayedProduce>,
@@ -94,7 +94,7 @@ function start (produce: ProduceRequest): boolean {
 
 const none: readonly never[] = []
 
-/** Lists are made in their full length: one that grows takes memory for 17 elements with the first. */
+/** The arrays are created at their full length, because V8 allocates 17 elements on the first push. */
 function emptyTopicResult ({ name, topicId, partitions }: TopicRequest): TopicResult {
   return { name, topicId, partitions: partitions.map(emptyResult) }
 }
@@ -110,7 +110,10 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
   }
 }
 
-/** The codec in which the topic's batches are stored; undefined: in that of their producers. Delayed messages are read again when they are due, so they stay as they are. */
+/**
+ * Returns the codec in which the topic stores batches, or undefined to keep the producer's codec. Topics with delayed
+ * messages are not recompressed, because their messages are read again when they are due.
+ */
 function compressionOf (topic: TopicImage | undefined): string | undefined {
   const type = topic?.config['compression.type']
   return type === 'producer' || topic?.config['ringmq.delay'] === 'true' ? undefined : type
@@ -128,11 +131,11 @@ class ProduceRequest implements Requester {
   readonly #request: Request
   readonly #context: RequestContext
   readonly #use: HeaderUse
-  /** What will be answered; each partition's part is filled in when its answer comes. */
+  /** The topics of the response. Each partition's result is filled in when its reply comes. */
   #topics: readonly TopicResult[] = none
-  /** The same parts, in the order of the questions. */
+  /** The same results as a flat list, in request order. */
   #results: readonly Result[] = none
-  /** Answers to come, and one more while requests are still being sent. */
+  /** The number of outstanding replies, plus one while requests are being sent. */
   #open = 1
 
   constructor (exchange: Exchange, request: Request, context: RequestContext, use: HeaderUse) {
@@ -142,7 +145,7 @@ class ProduceRequest implements Requester {
     this.#use = use
   }
 
-  /** Takes credit of every target, or of none. */
+  /** Takes credit for every target partition, or for none. */
   admit (): boolean {
     const context = this.#context
     const { topics } = this.#request
@@ -177,7 +180,7 @@ class ProduceRequest implements Requester {
     let rejection = problem === DelayProblem.none ? ErrorCode.NONE : delayErrorCode(problem)
     if (acks < -1 || acks > 1) rejection = ErrorCode.INVALID_REQUIRED_ACKS
     else if (!this.#exchange.api.serves(this.#exchange.version)) rejection = ErrorCode.UNSUPPORTED_VERSION
-    // Without it batches of transactions are refused.
+    // Without `transaction`, the partition rejects transactional batches.
     const transaction = transactionalId === null || !this.#context.gateway.transactions.isKnown
       ? undefined
       : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
@@ -251,7 +254,7 @@ class ProduceRequest implements Requester {
     }
     this.#context.countLatency(metrics.produceSeconds, this.#exchange)
     if (this.#request.acks === 0) {
-      // Nobody reads an answer; a closed connection is how such a client learns of an error.
+      // With acks=0 there is no response, so closing the connection is the only way to signal an error.
       this.#exchange.pass()
       if (failed) this.#exchange.session.end('a batch without acknowledgement was refused')
       return
@@ -261,7 +264,7 @@ class ProduceRequest implements Requester {
     )
   }
 
-  /** The answer with the leaders of partitions that are led elsewhere. */
+  /** Returns the response with leader hints for the partitions that are led elsewhere. */
   #withHints (): Response {
     const { metadata } = this.#context
     const hints = new LeaderHints(this.#context)

@@ -1,16 +1,17 @@
-/** Which replica a consumer reads from that says where it stands: one of its own rack, where that is allowed. */
+/** Chooses a replica in the consumer's rack for follower reads (KIP-392). */
 import { noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 
 /**
- * The replica that the leader sends a client to: in sync, on a live broker of the client's rack. {@link noNode} where there is none,
- * where this broker does not lead, or stands in that rack itself: the client stays.
+ * Returns the replica to which the leader redirects a client: an in-sync replica on a live broker in the client's rack.
+ * Returns {@link noNode} if there is none, if this broker is not the leader, or if it is in that rack itself.
  *
- * A follower may drop behind right after: it then answers with less, never with anything wrong, and clients ask the leader again
- * after a while. Whose offset it has removed already it sends back, see `net/kafka/redirected-fetches.ts`.
+ * The follower may fall behind right afterwards. It then returns less data, but never wrong data, and clients return to
+ * the leader after a while. A follower that has already removed the client's offset sends the client back; see
+ * `net/kafka/redirected-fetches.ts`.
  *
- * @param spread  any number of the partition's own: replicas that serve as well as each other share the partitions
+ * @param spread  any number specific to the partition, which spreads partitions over equally suitable replicas
  */
 export function preferredReplica (
   partition: PartitionImage,

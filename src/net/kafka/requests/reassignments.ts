@@ -1,4 +1,4 @@
-/** Where replicas are and who of them leads: AlterPartitionReassignments, ListPartitionReassignments, ElectLeaders. */
+/** Replica placement and leadership: AlterPartitionReassignments, ListPartitionReassignments and ElectLeaders. */
 import type { ElectionsHeld, ReassignmentsAltered, ReassignmentsListed } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
@@ -81,7 +81,7 @@ export function handleElectLeaders (
   const { electionType, topics } = request
   const partitions = topics?.flatMap(topic => topic.partitions.map(partition => ({ topic: topic.name, partition }))) ??
     null
-  // Version 0 has no error for the whole answer: there each partition gets it.
+  // Version 0 has no top-level error, so each partition carries the error too.
   const failed = (errorCode: number, errorMessage: string | null): Response => ({
     errorCode,
     topics: byTopic((partitions ?? []).map(one => ({ ...one, errorCode, errorMessage })), errorRow)

@@ -1,4 +1,4 @@
-/** CreateTopics, CreatePartitions and DeleteTopics: asked of the controller. */
+/** CreateTopics, CreatePartitions and DeleteTopics, which are forwarded to the controller. */
 import type {
   NamedResult,
   PartitionsCreated,
@@ -89,7 +89,8 @@ function topicRequest (
     name,
     partitions: isManual ? assignments.length : numPartitions,
     replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
-    // MessagePack takes no such key, on the way to the controller's thread; under another name it is an unknown setting as well.
+    // MessagePack, which carries the request to the controller's thread, rejects the key `__proto__`. Renamed, it is
+    // rejected as an unknown setting.
     config: {
       ...defaults,
       ...Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!]))
@@ -105,7 +106,7 @@ function problemOf (topic: WantedTopic): Omit<NamedResult, 'name'> | undefined {
     : { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: `${empty.name} has no value` }
 }
 
-/** What is wrong with a topic whose replicas a client has chosen, as far as that shows without knowing the brokers. */
+/** Checks a manual replica assignment, as far as that is possible without knowing the brokers. */
 function assignmentProblem (
   { numPartitions, replicationFactor, assignments }: WantedTopic
 ): Omit<NamedResult, 'name'> | undefined {

@@ -1,6 +1,6 @@
 /**
- * Transactions, as producers ask for them. The coordinator answers with the newest error that fits; here it becomes one that the client's
- * version knows, and topics' names become ids.
+ * The transaction APIs. The handlers convert topic names to ids. The coordinator replies with the newest error code
+ * that applies, and the handlers map it to one that the client's version knows.
  */
 import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../actors/controller/messages.ts'
 import type {
@@ -32,9 +32,12 @@ import { controllerDeadlineMs } from './ask-controller.ts'
 import { askOne, callForClient } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
 
-/** A coordinator that has not answered by then is gone. */
+/** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
-/** Clients repeat what came too early, or give up: so it waits here. */
+/**
+ * How long a request that comes too early waits at the coordinator. If it were rejected, clients would have to retry,
+ * and some would give up.
+ */
 const waitMs = 2000
 const makeTopicMs = 5000
 
@@ -48,7 +51,8 @@ const newErrors = {
 
 function errorFor ({ api, version }: Exchange, errorCode: number): number {
   const { fenced, abortable } = newErrors[api.name as keyof typeof newErrors]
-  // Kafka tells older clients whose time is over that they are fenced. Kafka Streams recovers from that, and not from INVALID_TXN_STATE.
+  // Kafka tells older clients whose transaction timed out that they are fenced. Kafka Streams recovers from that, but
+  // not from INVALID_TXN_STATE.
   const isFenced = errorCode === ErrorCode.PRODUCER_FENCED ||
     (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
   if (!isFenced) return errorCode
@@ -61,7 +65,7 @@ interface ProducerFields {
   readonly producerEpoch: number
 }
 
-/** What the coordinator is told of who asks. */
+/** Returns the fields that identify the producer and its connection to the coordinator. */
 function requester (
   { session }: Exchange,
   { transactionalId, producerId, producerEpoch }: ProducerFields
@@ -69,13 +73,13 @@ function requester (
   return { transactionalId, producerId, epoch: producerEpoch, connection: session.openedAt }
 }
 
-/** Who coordinates this id here, or why it cannot be asked. */
+/** Returns the local coordinator of this transactional id, or the error code if there is none. */
 function coordinatorOf (
   transactionalId: string,
   { gateway: { transactions } }: RequestContext
 ): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
-  // Of the errors that fit, this is the one on which every client gives up instead of asking again.
+  // This is the one applicable error on which every client gives up instead of retrying.
   if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   const target = transactions.actorOf(transactionalId)
   return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
@@ -106,7 +110,10 @@ function askCoordinator<R extends ProducerReady | TransactionJoined | Transactio
   }
 }
 
-/** The producer speaks over a newer connection by now. If it lives behind this one after all, it connects again and asks again. */
+/**
+ * Closes the connection if the coordinator has seen the producer on a newer one. If the producer still uses this
+ * connection after all, it reconnects and retries.
+ */
 export function closeIfLate ({ session }: Exchange, errorCode: number): void {
   if (errorCode === ErrorCode.NETWORK_EXCEPTION) {
     session.connection.destroy("a transaction's request came over an older connection than its producer's newest")
@@ -119,14 +126,14 @@ function coordinatorError (errorCode: number): number {
     : ErrorCode.COORDINATOR_NOT_AVAILABLE
 }
 
-/** An identity for a producer, with or without transactions. */
+/** Gives a producer its id and epoch, with or without transactions. */
 export function handleInitProducerId (
   exchange: Exchange,
   request: RequestOf<typeof initProducerId>,
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof initProducerId>
-  // Somebody else got another producer id for the same transactional id.
+  // The transactional id now maps to another producer id, so this producer is fenced.
   const mapErrorCode = (errorCode: number): number =>
     errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
   const failed = (errorCode: number): Response => ({
@@ -151,8 +158,9 @@ export function handleInitProducerId (
       })
     )
   } else {
-    // A request that names an identity is told from a late one by its epoch. It may be an operator's, whose connection must not outdate the producer's.
-    // Some clients send id 0 for none.
+    // If the request has a producer id, its epoch shows whether it is late, so the connection is not passed on. The
+    // request may come from an operator, whose connection must not supersede the producer's. Some clients send id 0 for
+    // none.
     const connection = producerId > 0 ? 0 : exchange.session.openedAt
     askCoordinator(
       exchange,
@@ -170,7 +178,7 @@ type AddPartitions = RequestOf<typeof addPartitionsToTxn>
 type RequestedTopics = AddPartitions['topics']
 type TopicResults = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
 
-/** Up to version 3 one transaction, later several. */
+/** A request has one transaction up to version 3, and several in later versions. */
 export function handleAddPartitionsToTxn (
   exchange: Exchange,
   request: AddPartitions,
@@ -180,7 +188,7 @@ export function handleAddPartitionsToTxn (
   const requested = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
   const results: TopicResults[] = []
   const requests: Addressed[] = []
-  /** Of each question: the transaction. */
+  /** For each entry of `requests`, the index of its transaction in `requested`. */
   const parts: number[] = []
   for (const [at, one] of requested.entries()) {
     const coordinator = coordinatorOf(one.transactionalId, context)
@@ -219,7 +227,9 @@ function resultsForAll (topics: RequestedTopics, codeOf: (name: string, index: n
   }))
 }
 
-/** By id; or, if one of them cannot take part, what to answer: then none does. */
+/**
+ * Returns the partitions by topic id. If any partition cannot be added, none is, and the error results are returned.
+ */
 function participantsOf (
   topics: RequestedTopics,
   { metadata }: RequestContext
@@ -260,7 +270,7 @@ function joinedTopics (
   )
 }
 
-/** The partition that keeps the group's offsets becomes a participant. */
+/** Adds the partition that stores the group's offsets to the transaction. */
 export function handleAddOffsetsToTxn (
   exchange: Exchange,
   request: RequestOf<typeof addOffsetsToTxn>,
@@ -287,7 +297,10 @@ export function handleAddOffsetsToTxn (
   return true
 }
 
-/** The first group may be one whose offsets are only written in transactions. kafkajs gives up when it is told to ask again. */
+/**
+ * Creates the offsets topic, which is missing if the cluster's first group commits only in transactions. The request
+ * waits for the topic, because kafkajs gives up on a retriable error here.
+ */
 function makeOffsetsTopic (exchange: Exchange, context: RequestContext, then: () => void): void {
   const request = { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs } as const
   callForClient(exchange, context, context.gateway.controller, request, controllerDeadlineMs(makeTopicMs), then)
@@ -341,7 +354,7 @@ export function handleDescribeTransactions (
     startTimeMs: startedAt,
     producerId,
     producerEpoch: epoch,
-    // One that was deleted has no name any more.
+    // A deleted topic has no name any more, so its id is shown.
     topics: topics.map(([id, partitions]) => ({ name: metadata.byId(id)?.name ?? id, partitions: [...partitions] }))
   })
   askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
@@ -369,7 +382,7 @@ export function handleDescribeTransactions (
 
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
 
-/** Of this broker: clients ask all of them. */
+/** Lists only the transactions of this broker. Clients send the request to every broker. */
 export function handleListTransactions (
   exchange: Exchange,
   request: RequestOf<typeof listTransactions>,
@@ -379,9 +392,9 @@ export function handleListTransactions (
   const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
   const unknownStates = statesFilter.filter(state => !states.includes(state))
   const known = statesFilter.filter(state => states.includes(state))
-  // With nothing but unknown states there is nothing to look for.
+  // A filter with only unknown states matches nothing.
   const isEmpty = known.length === 0 && unknownStates.length > 0
-  // Nor on the address of a thread: see handleListGroups.
+  // A thread's own address lists nothing either; see handleListGroups.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const requests = targets.map(target => ({
     target,

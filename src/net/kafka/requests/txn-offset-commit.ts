@@ -1,4 +1,4 @@
-/** Offsets that count once their producer's transaction is committed. */
+/** TxnOffsetCommit: offsets that take effect when the producer's transaction commits. */
 import type { OffsetsCommitted } from '../../../actors/groups/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -9,7 +9,7 @@ import { askGroup, groupDeadlineMs } from './ask-groups.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
 
-/** From this version on the commit itself makes the group's partition take part in the transaction. */
+/** From this version on, the request itself adds the group's partition to the transaction. */
 const firstThatAdds = 5
 const firstWithAbortable = 4
 
@@ -74,14 +74,15 @@ function problemOf (
   return producerId < 0 || producerEpoch < 0 ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : ErrorCode.NONE
 }
 
-/** The newest error that fits, as the client's version knows it. */
+/** Maps the coordinator's error code to one that the client's version knows. */
 function errorFor (version: number, errorCode: number): number {
   switch (errorCode) {
     case ErrorCode.PRODUCER_FENCED:
       return ErrorCode.INVALID_PRODUCER_EPOCH
     case ErrorCode.TRANSACTION_ABORTABLE:
       return version < firstWithAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
-    // Many clients give up at this one, and at all that say that the transaction's coordinator cannot be reached. All of them repeat the other.
+    // Many clients give up on this error, and on all errors that say that the transaction coordinator is unreachable.
+    // All clients retry on UNKNOWN_TOPIC_OR_PARTITION.
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
     default:

@@ -1,4 +1,4 @@
-/** What a client is told when an actor could not answer: always an error on which it asks for fresh metadata and tries again. */
+/** Maps an undeliverable request to an error code, always one on which clients refresh their metadata and retry. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Undeliverable } from '../../../runtime/actor.ts'
 

@@ -1,6 +1,7 @@
 /**
- * Aborts hanging transactions, for `kafka-transactions.sh abort`. Only clients ask for it: RingMQ's coordinators send their markers in messages
- * of their own. The leader of the partition makes sure that no coordinator still knows the transaction.
+ * Aborts hanging transactions, for `kafka-transactions.sh abort`. Only clients use WriteTxnMarkers; RingMQ's
+ * coordinators send their markers in internal messages. The partition's leader checks that no coordinator still knows
+ * the transaction.
  */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { TransactionAborted } from '../../../actors/partition/messages.ts'
@@ -22,7 +23,7 @@ export function handleWriteTxnMarkers (
   context: RequestContext
 ): boolean {
   const requests: Addressed[] = []
-  /** Of each question: where its answer goes. */
+  /** For each entry of `requests`, the row that receives its error code. */
   const requested: Array<{ errorCode: number }> = []
   const results = markers.map(
     ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
@@ -30,7 +31,7 @@ export function handleWriteTxnMarkers (
         const image = context.metadata.byName(name)
         const partition = openPartition(image, index)
         const row = { index, errorCode: ErrorCode.NONE as number }
-        // What is committed is for coordinators alone to say.
+        // Only coordinators may commit a transaction.
         if (committed) row.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
         else if (partition === undefined) row.errorCode = noPartition(image, false)
         else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
