@@ -39,7 +39,8 @@ export function openClock (option: unknown, { dataDir }: BrokerConfig): Clock {
   }
   if (dataDir !== 'memory') {
     throw new ConfigError([
-      'clock: "manual" is not allowed; allowed: only with dataDir: "memory", as the clock cannot be moved for the threads of other brokers'
+      'clock: "manual" is not allowed; allowed: only with dataDir: "memory", ' +
+      'as the clock cannot be moved for the threads of other brokers'
     ])
   }
   return new ManualClock()
@@ -54,7 +55,8 @@ export function brokerClock (clock: Clock, runtime: LocalRuntime | undefined): B
     advance: async duration => {
       if (!(clock instanceof ManualClock) || runtime === undefined) {
         throw new Error(
-          "the broker goes by the clock of the system; start it with dataDir: 'memory' and clock: 'manual' to move its date"
+          'the broker uses the system clock; ' +
+            "start it with dataDir: 'memory' and clock: 'manual' to move its date"
         )
       }
       const ms = parseDuration(duration)

@@ -133,7 +133,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   if (isLow && !inMemory) {
     log.logger.warn(
       { max },
-      `the broker may open only ${max} files and connections, and a partition needs up to three; raise the limit (ulimit -n, LimitNOFILE)`
+      `the broker may open only ${max} files and connections, and a partition needs up to three; ` +
+        'raise the limit (ulimit -n, LimitNOFILE)'
     )
   }
   const stopped = new AbortController()
@@ -183,14 +184,14 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       close: () => {
         closing ??= (async () => {
           const stopMs = systemClock.monotonicMs()
-          log.logger.info({}, 'RingMQ stops')
+          log.logger.info({}, 'RingMQ is stopping')
           endWatch()
           await discovery.close()
           hooks.onStopProgress?.()
           const clean = await runtime.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
-          if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped in order')
+          if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
           else {
             log.logger.warn(
               { tookMs },
@@ -313,7 +314,8 @@ async function reserveThreadPorts (
   }
   if (threadPort === 0 && advertisedPort + threads > portMax) {
     throw new Error(
-      `clients would find the threads behind port ${advertisedPort}, and the last port is ${portMax}; choose another advertised_port, or thread_port`
+      `clients would find the threads after port ${advertisedPort}, and the last port is ${portMax}; ` +
+        'choose another advertised_port, or thread_port'
     )
   }
   const ports: number[] = []

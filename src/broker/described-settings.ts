@@ -16,24 +16,24 @@ const others: ReadonlyArray<[name: string, type: ValueType, setting: keyof Broke
     'auto.create.topics.enable',
     'boolean',
     'autoCreateTopics',
-    'Whether a topic is made when a client first asks for it.'
+    'Whether a topic is created when a client first requests it.'
   ],
-  ['num.partitions', 'int', 'numPartitions', 'Partitions of a topic that was created without saying how many.'],
+  ['num.partitions', 'int', 'numPartitions', 'The default number of partitions of a new topic.'],
   [
     'default.replication.factor',
     'int',
     'defaultReplicationFactor',
-    'Replicas of a topic that was created without saying how many.'
+    'The default replication factor of a new topic.'
   ],
   ['socket.request.max.bytes', 'int', 'maxRequestBytes', 'Largest request; a larger one closes its connection.'],
-  ['max.connections', 'int', 'maxConnections', 'Connections at one time.'],
+  ['max.connections', 'int', 'maxConnections', 'The maximum number of open connections.'],
   ['connections.max.idle.ms', 'long', 'connectionIdleTimeoutMs', 'A connection that is idle for this long is closed.'],
-  ['broker.rack', 'string', 'rack', 'Where the broker stands.'],
+  ['broker.rack', 'string', 'rack', 'The rack of the broker.'],
   [
     'broker.session.timeout.ms',
     'int',
     'brokerSessionMs',
-    'A broker that its cluster has not heard of for this long leads no partitions.'
+    'A broker that is silent for this long is fenced and leads no partitions.'
   ],
   [
     'replica.lag.time.max.ms',
@@ -54,7 +54,7 @@ const constants: ReadonlyArray<[name: string, type: ValueType, value: string, do
   ['auto.leader.rebalance.enable', 'boolean', 'true', 'A broker that comes back leads its partitions again.'],
   ['controlled.shutdown.enable', 'boolean', 'true', 'A broker that stops hands its partitions over first.'],
   ['authorizer.class.name', 'string', '', 'There is no authorization.'],
-  ['inter.broker.protocol.version', 'string', '4.3', 'The version of Kafka that clients may take this broker for.']
+  ['inter.broker.protocol.version', 'string', '4.3', 'The Kafka version that clients may assume.']
 ]
 
 export function describedSettings (
@@ -74,8 +74,8 @@ export function describedSettings (
     doc
   })
   const settings: DescribedSetting[] = [
-    own('node.id', 'int', String(nodeId), 'The number of this broker.'),
-    own('broker.id', 'int', String(nodeId), 'The number of this broker.'),
+    own('node.id', 'int', String(nodeId), 'The id of this broker.'),
+    own('broker.id', 'int', String(nodeId), 'The id of this broker.'),
     own(
       'listeners',
       'list',

@@ -46,7 +46,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   if (isGone) {
     logger.error(
       {},
-      'the metadata log is gone: it comes again from the other brokers, and until then this one does not vote'
+      'metadata log is missing; fetching it again from the other brokers, and not voting until it is complete'
     )
     await logs.notes(metadataTopicId, 0).write('surely')
   }

@@ -344,11 +344,11 @@ export class PartitionFactory {
       rejectingTransactions: (open, aborted) =>
         logger.error(
           { topic, partition, open, aborted },
-          'partition refuses new transactions: too many are open or were aborted'
+          'partition rejects new transactions: too many are open or were aborted'
         ),
       rejecting: (reason, error) => {
         row.add(metrics.refusingPartitions)
-        logger.error({ topic, partition, reason, error }, 'partition refuses writes; reads still work')
+        logger.error({ topic, partition, reason, error }, 'partition rejects writes; reads still work')
       },
       accepting: () => {
         row.add(metrics.refusingPartitions, -1)

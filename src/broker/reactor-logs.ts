@@ -81,7 +81,7 @@ export class ReactorLogs {
         segmentBase: firstOffset,
         position: 0,
         offset: firstOffset,
-        reason: 'the snapshots of what stood before it are missing or damaged'
+        reason: 'the snapshots of the entries before its start are missing or damaged'
       }
     }
   }

@@ -351,7 +351,7 @@ class Reactor {
         this.#logger.info({}, 'waiting for the metadata of the cluster before clients are served')
       }
       if (this.#unfit !== undefined) throw this.#unfit
-      if (this.#draining) throw new Error('the broker stops before it listens')
+      if (this.#draining) throw new Error('the broker was stopped before it could listen')
       await this.#ports.sleep(listenPollMs)
     }
     const accept = clients === 'jobs'

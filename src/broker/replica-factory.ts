@@ -86,7 +86,7 @@ export class ReplicaFactory {
         } else {
           logger.error(
             { group, offset },
-            'the log holds damaged batches: if this broker leads, it asks another replica that has all records to do so'
+            'the log holds damaged batches: if this broker leads, it hands leadership to a replica that has all records'
           )
         }
       },

@@ -9,7 +9,7 @@ export interface ConnectionCapacity {
 }
 
 export const idleReason = 'idle'
-export const stopReason = 'the broker stops'
+export const stopReason = 'the broker is stopping'
 /** Ordinary close reasons, which are not logged. */
 const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', idleReason, stopReason])
 

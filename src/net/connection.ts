@@ -342,13 +342,14 @@ export class Connection implements CutterOwner {
     }
     this.destroy(
       isTls(bytes, start)
-        ? 'the client speaks TLS and this port does not; turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
+        ? 'the client speaks TLS and this port does not; ' +
+          'turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
         : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`
     )
   }
 
   starved (): void {
-    this.destroy('no memory left for its request: too many clients send large ones at once')
+    this.destroy('no memory left for the request: too many clients send large requests at once')
   }
 
   // ---- output

@@ -37,7 +37,7 @@ t.test('start, topics and stop', async t => {
   t.match(line('RingMQ is ready'), { clients: broker.address, cluster: broker.clusterId })
   t.match(line('topic created'), { topic: 'orders', partitions: 3, replicas: 1, config: { 'retention.ms': '60000' } })
   t.match(line('topic deleted'), { topic: 'orders' })
-  t.match(lines.at(-1), { msg: 'RingMQ has stopped in order' })
+  t.match(lines.at(-1), { msg: 'RingMQ has stopped cleanly' })
 })
 
 t.test('a client that is disconnected again and again causes one warning', async t => {

@@ -111,6 +111,6 @@ t.test('other brokers go by the clock of the system', async t => {
     const { clock } = await openBroker(t, options)
     const before = Date.now()
     t.ok(clock.now >= before && clock.now <= Date.now())
-    await t.rejects(clock.advance('1d'), { message: /the broker goes by the clock of the system; .*clock: 'manual'/ })
+    await t.rejects(clock.advance('1d'), { message: /the broker uses the system clock; .*clock: 'manual'/ })
   }
 })

@@ -116,7 +116,7 @@ t.test('without any the log says too little: it is damaged', async t => {
   await damage(disk, folder, 10)
   await t.rejects(opened(logs), {
     name: 'Unstartable',
-    message: /damaged: the snapshots of what stood before it are missing or damaged/
+    message: /damaged: the snapshots of the entries before its start are missing or damaged/
   })
   const partitions = [3, 12].map(partition => logs.directory(topicId(7), partition))
   for (const directory of partitions) await disk.makeFolder(directory)

@@ -27,7 +27,7 @@ t.test('a batch goes to the partition of its group', async t => {
   const groups = ['anna', 'ben', 'carl']
   t.match(
     await produce(['anna', 'a1'], ['ben', 'b1'], ['carl', 'c1']),
-    groups.map(() => ({ errorCode: ErrorCode.LEADER_NOT_AVAILABLE, errorMessage: /send it again/ }))
+    groups.map(() => ({ errorCode: ErrorCode.LEADER_NOT_AVAILABLE, errorMessage: /retry the request/ }))
   )
   const first = await produce(['anna', 'a1'], ['ben', 'b1'], ['carl', 'c1'])
   t.same(new Set(first.map(({ index }) => index)), new Set([0, 1, 2]))

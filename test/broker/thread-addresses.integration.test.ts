@@ -179,7 +179,7 @@ t.test('ports that cannot be had are refused by name', async t => {
     }, as jobs_port has it; choose others with thread_port`
   })
   await t.rejects(start({ threadPort: 0, advertisedPort: 65_535 }), {
-    message: /behind port 65535, and the last port is 65535/
+    message: /after port 65535, and the last port is 65535/
   })
   await t.rejects(start({ threadPort: 65_535 }), { message: /the last port is 65535/ })
   await start({})

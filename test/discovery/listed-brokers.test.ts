@@ -247,7 +247,7 @@ t.test('others that are not first in the list wait for the first', async t => {
   world.network = { delayMs: () => 1, loses: from => from === machines[0] }
   for (const machine of machines) machine.start()
   await world.run(10_000)
-  t.ok(said(world, 'b').some(line => line.includes('10.0.0.1:7001: not reachable yet (no answer within 5000 ms)')))
+  t.ok(said(world, 'b').some(line => line.includes('10.0.0.1:7001: not reachable yet (no response within 5000 ms)')))
   t.notOk(machines.some(({ process }) => process?.membership))
 })
 

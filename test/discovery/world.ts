@@ -370,7 +370,7 @@ export class Process implements PeerCalls {
     const { world } = machine
     const address = formatAddress(to)
     return await this.#promise<unknown>((resolve, reject) => {
-      world.later(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)))
+      world.later(timeoutMs, () => reject(new Error(`no response within ${timeoutMs} ms`)))
       if (world.network.loses(machine, address)) return
       world.later(world.network.delayMs(machine.address, address), () => {
         const process = world.at(address)

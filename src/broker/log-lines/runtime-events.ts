@@ -12,7 +12,7 @@ export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEven
         break
       case 'actor-crashed':
         row.add(metrics.actorRestarts)
-        logger.error(fields, 'actor crashed; it is restarted')
+        logger.error(fields, 'actor crashed; restarting it')
         break
       case 'actors-closed':
         logger.debug(fields, 'actors closed')

@@ -128,7 +128,7 @@ export class Input implements FrameWaiter {
 
   take (chunk: Uint8Array): void {
     if (this.#isClosed) return
-    assert(!this.waits, 'a client was read that must wait')
+    assert(!this.waits, 'a paused client was read')
     const end = this.#kept === undefined ? this.#consume(chunk, 0, chunk.length) : 0
     if (end < chunk.length && !this.#isClosed) this.#keep(chunk, end)
   }

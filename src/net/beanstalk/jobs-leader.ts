@@ -186,7 +186,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
       this.#makeTopicAtMs = this.now + makeTopicPauseMs
       const problem = reply.kind === 'topics-created' ? (reply as TopicsCreated).results[0]!.errorMessage : null
       if (problem !== null && problem !== this.#problem) {
-        this.#logger.warn({ reason: problem }, 'the topic of the job queue cannot be made')
+        this.#logger.warn({ reason: problem }, 'cannot create the topic of the job queue')
       }
       this.#problem = problem
     })

@@ -55,7 +55,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
   /** Closes the connection if a job body arrives too slowly. @param elapsedMs  the time since the last call */
   sweep (elapsedMs: number): void {
-    if (this.#input.isBodyLate(elapsedMs)) this.connection.destroy('the body of its job came too slowly')
+    if (this.#input.isBodyLate(elapsedMs)) this.connection.destroy('the job body arrived too slowly')
   }
 
   // ---- input
@@ -81,7 +81,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   checkLine (bytes: Uint8Array, start: number, end: number): void {
     if (this.#isOver || !isHttp(bytes, start, end)) return
     this.#isOver = true
-    this.connection.destroy('it sent an HTTP request to the port of the job queue')
+    this.connection.destroy('the client sent an HTTP request to the port of the job queue')
   }
 
   takeLongLine (): void {
@@ -102,7 +102,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   starved (): void {
-    this.connection.destroy('no memory left for what it sends: too many clients send a lot at once')
+    this.connection.destroy('no memory left for the input: too many clients send a lot at once')
   }
 
   /** Called when the client has closed its side. The client may still be waiting for responses. */

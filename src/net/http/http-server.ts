@@ -67,7 +67,7 @@ export class HttpServer {
       if (response.destroyed) return
       const bytes = Buffer.byteLength(text)
       if (bytes > shortResponseBytes && this.#unsentBytes > this.#limits.unsentBytesMax) {
-        json(503, { error: 'too many answers wait for their clients' })
+        json(503, { error: 'too many responses are unsent' })
         return
       }
       this.#unsentBytes += bytes
@@ -102,7 +102,7 @@ export class HttpServer {
           json(404, { error: 'there are /health, /metrics and /cluster/status' })
       }
     } catch {
-      json(500, { error: 'the page could not be made' })
+      json(500, { error: 'the page could not be rendered' })
     }
   }
 }
@@ -121,7 +121,7 @@ class ConnectionStream extends Duplex implements Receiver {
     super({ allowHalfOpen: false })
     this.#connection = connection
     this.#timer = setTimeout(
-      () => connection.destroy(`an HTTP request was not over after ${requestMsMax} ms`),
+      () => connection.destroy(`an HTTP request timed out after ${requestMsMax} ms`),
       requestMsMax
     )
     connection.onClosed = () => this.destroy()

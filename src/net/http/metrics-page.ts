@@ -78,7 +78,7 @@ export async function metricsPage (
     }
   }
   const { version, isController, partitions, topics, slots, groups, tubes } = facts
-  add('ringmq_build_info', 'gauge', 'Always 1; the labels say which program this is', [{
+  add('ringmq_build_info', 'gauge', 'Always 1; the label gives the version', [{
     labels: { version },
     value: 1
   }])
@@ -86,7 +86,7 @@ export async function metricsPage (
     labels: {},
     value: Number(isController)
   }])
-  add('ringmq_leaderless_partitions', 'gauge', 'Partitions held here that nobody leads', [{
+  add('ringmq_leaderless_partitions', 'gauge', 'Partitions with a replica on this broker that have no leader', [{
     labels: {},
     value: partitions.leaderless
   }])

@@ -12,18 +12,18 @@ interface TubeMetric {
 /** The counters restart from zero when another broker leads the queue. */
 const tubeMetrics: readonly TubeMetric[] = [
   { name: 'ready', help: 'Jobs that wait for a worker', value: ({ ready }) => ready },
-  { name: 'delayed', help: 'Jobs that wait for their time', value: ({ delayed }) => delayed },
-  { name: 'reserved', help: 'Jobs that a worker has', value: ({ reserved }) => reserved },
-  { name: 'buried', help: 'Jobs that wait until somebody kicks them', value: ({ buried }) => buried },
+  { name: 'delayed', help: 'Jobs that are not due yet', value: ({ delayed }) => delayed },
+  { name: 'reserved', help: 'Jobs that a worker has reserved', value: ({ reserved }) => reserved },
+  { name: 'buried', help: 'Buried jobs, which wait to be kicked', value: ({ buried }) => buried },
   {
     name: 'oldest_ready_seconds',
-    help: 'How long the job that waits longest for a worker has been ready',
+    help: 'How long the oldest ready job has waited for a worker',
     value: ({ oldestReadyMs }) => oldestReadyMs / 1000
   },
   { name: 'waiting_workers', help: 'Requests that wait for a job', value: ({ waiting }) => waiting },
   {
     name: 'paused',
-    help: 'Whether no job is given out for a while',
+    help: 'Whether the tube is paused',
     value: ({ pauseLeftMs }) => pauseLeftMs > 0 ? 1 : 0
   },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },

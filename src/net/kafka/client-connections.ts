@@ -134,8 +134,8 @@ export class ClientConnections {
       if (this.#countTraffic(connection) > 0) connection.lastActiveMs = now
       const idleMs = now - connection.lastActiveMs
       if (connection.midFrame && idleMs > midFrameMsMax) {
-        connection.destroy(`nothing came for ${midFrameMsMax} ms in the middle of a request`)
-      } else if (connection.isFrameLate(elapsedMs)) connection.destroy('its request came too slowly')
+        connection.destroy(`no data arrived for ${midFrameMsMax} ms in the middle of a request`)
+      } else if (connection.isFrameLate(elapsedMs)) connection.destroy('the request arrived too slowly')
       else if (idleMs > this.#options.idleMs) connection.destroy(idleReason)
     }
   }

@@ -39,7 +39,7 @@ export class SurplusConnections implements SessionHost {
     row.add(metrics.connectionsRefused)
     this.#unlogged++
     if (nowMs - this.#loggedAt >= quietMs) {
-      logger.warn({ remote: session.connection.remote, connections: this.#unlogged }, `connections refused: ${reason}`)
+      logger.warn({ remote: session.connection.remote, connections: this.#unlogged }, `connections rejected: ${reason}`)
       this.#loggedAt = nowMs
       this.#unlogged = 0
     }

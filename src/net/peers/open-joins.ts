@@ -21,7 +21,7 @@ export class OpenJoins {
   /** Forwards a join to the controller. Each join gets exactly one response or rejection. */
   ask (from: Incoming, correlation: number, body: object, controller: ActorId, out: Outbox): void {
     if (this.#open.size >= joinsMax) {
-      return from.reject(correlation, RejectReason.full, `${joinsMax} others are joining`)
+      return from.reject(correlation, RejectReason.full, `${joinsMax} other brokers are joining`)
     }
     // The body is untrusted; the controller validates it.
     this.#open.set(out.ask<Join>(controller, { kind: 'join', body: body as BrokerRegistration }, joinMs), {
@@ -39,7 +39,7 @@ export class OpenJoins {
       join.from.reject(
         join.correlation,
         RejectReason.unavailable,
-        `the controller does not answer (${(reply as Undeliverable).reason})`
+        `the controller does not respond (${(reply as Undeliverable).reason})`
       )
       return
     }

@@ -221,7 +221,7 @@ class Attempt implements FrameHandler {
       return
     }
     if (this.#unacknowledgedHellos === unacknowledgedHellosMax) {
-      return this.#connection.destroy(`${unacknowledgedHellosMax} hellos were not answered`)
+      return this.#connection.destroy(`${unacknowledgedHellosMax} hellos got no response`)
     }
     const hello = helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))
     const chunk = this.add(hello.length)
@@ -266,10 +266,10 @@ class Attempt implements FrameHandler {
     if (key === FrameKey.rejected) {
       const { code, reason } = readRejection(reader)
       this.#absent = code === RejectReason.cluster || code === RejectReason.member || code === RejectReason.unavailable
-      this.#connection.destroy(`refused (${rejectReasonNames[code] ?? code}): ${reason}`)
+      this.#connection.destroy(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
       return
     }
-    if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} where a welcome was due`)
+    if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} instead of a welcome`)
     const { version, member } = readWelcome(reader)
     const { versionMin, versionMax } = this.#host.hello(this.#link.peer, this.#link.purpose)
     if (member !== this.#link.peer.member || version < versionMin || version > versionMax) {

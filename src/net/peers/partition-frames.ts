@@ -42,14 +42,14 @@ const isRemoteReply = objectOf<RemoteReply>({ ...sender, reply: isMessage })
 /** @throws ProtocolError  if the envelope is malformed; the message inside is not validated */
 export function readRemoteMessage (packed: Uint8Array): RemoteMessage {
   const body = decodeUntrusted(packed)
-  if (!isRemoteMessage(body)) throw new ProtocolError('no message for a partition')
+  if (!isRemoteMessage(body)) throw new ProtocolError('an invalid message for a partition')
   return body
 }
 
 /** @throws ProtocolError  as {@link readRemoteMessage} */
 export function readRemoteReply (packed: Uint8Array): RemoteReply {
   const body = decodeUntrusted(packed)
-  if (!isRemoteReply(body)) throw new ProtocolError('no answer of a partition')
+  if (!isRemoteReply(body)) throw new ProtocolError('an invalid reply from a partition')
   return body
 }
 

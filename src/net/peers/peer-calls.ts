@@ -51,7 +51,7 @@ export class PeerCalls {
   async join (to: HostPort, request: object, timeoutMs: number): Promise<unknown> {
     const frame = packedFrame(FrameKey.join, 1, request)
     if (frame.length > openingBytesMax) {
-      throw new Error(`a request of ${frame.length} bytes, at most ${openingBytesMax} are taken`)
+      throw new Error(`a request of ${frame.length} bytes, at most ${openingBytesMax} are allowed`)
     }
     return await this.#call(to, frame, FrameKey.joined, timeoutMs)
   }
@@ -111,7 +111,7 @@ export class PeerCalls {
       )
       call.begin(
         handler => transport.connect(to, handler),
-        expired => scheduler.later(timeoutMs, () => expired(`no answer within ${timeoutMs} ms`))
+        expired => scheduler.later(timeoutMs, () => expired(`no response within ${timeoutMs} ms`))
       )
     })
   }
@@ -161,7 +161,7 @@ class Call implements FrameHandler {
       const { key } = readHeader(reader)
       if (key === FrameKey.rejected) {
         const { code, reason } = readRejection(reader)
-        this.#fail(`refused (${rejectReasonNames[code] ?? code}): ${reason}`)
+        this.#fail(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
         return
       }
       const body = key === this.#responseKey ? decodeUntrusted(bytes.subarray(start + headerBytes, end)) : undefined
@@ -170,7 +170,7 @@ class Call implements FrameHandler {
       this.#resolve(body)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      this.#fail(`malformed answer: ${error.message}`)
+      this.#fail(`malformed response: ${error.message}`)
     }
   }
 
@@ -187,6 +187,6 @@ class Call implements FrameHandler {
   #settle (): void {
     this.#settled = true
     this.#cancel()
-    this.#connection.destroy('answered')
+    this.#connection.destroy('the call has ended')
   }
 }

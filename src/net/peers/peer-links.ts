@@ -116,7 +116,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         this.warn(
           RejectReason.malformed,
           { member: from },
-          `refused a message for a partition: ${kind.slice(0, 64)} may not come from another broker, or is malformed`
+          `rejected a message for a partition: ${kind.slice(0, 64)} may not come from another broker, or is malformed`
         )
     })
   }
@@ -192,7 +192,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   async close (): Promise<void> {
     this.#reception.close()
-    this.#peers.close('the broker stops')
+    this.#peers.close('the broker is stopping')
     await this.#listener?.close()
   }
 
@@ -238,7 +238,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         'too large',
         this.now,
         { member, bytes },
-        `a message is larger than brokers send each other (${this.#frameBytesMax} bytes): it was dropped, and will be again`
+        `dropped a message above the size limit between brokers (${this.#frameBytesMax} bytes); retries will fail too`
       )
     } else if (!link.isOpen) {
       this.#drop(Drop.closed)
@@ -348,7 +348,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   #receiveRaft (from: MemberId, bytes: Uint8Array, start: number, end: number): void {
     if (end - start < groupKeyBytes) throw new ProtocolError('a Raft message without its group')
     const message = readRaftMessage(bytes, this.#viewOf(bytes), start + groupKeyBytes, end)
-    if (message === undefined) throw new ProtocolError('no Raft message, or not a whole one')
+    if (message === undefined) throw new ProtocolError('an invalid or incomplete Raft message')
     if (message.from !== from || message.to !== this.identity.member) {
       throw new ProtocolError(`a Raft message from ${message.from} to ${message.to}`)
     }
@@ -359,7 +359,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   #receiveController (from: MemberId, packed: Uint8Array): void {
     const body = decodeUntrusted(packed) as Message | null | undefined
-    if (typeof body?.kind !== 'string') throw new ProtocolError('no message for a controller')
+    if (typeof body?.kind !== 'string') throw new ProtocolError('an invalid message for the controller')
     this.#parts.runtime.tell<ControllerIn>(this.#options.controller, { kind: 'controller-in', from, body })
   }
 

@@ -140,8 +140,8 @@ export class Peers implements OutgoingHost {
     for (const [member, { address, bulk, beat }] of this.#peers) {
       const same = wanted.get(member)
       if (same?.host === address.host && same.port === address.port) continue
-      bulk.close('the peer is gone, or elsewhere')
-      beat?.close('the peer is gone, or elsewhere')
+      bulk.close('the peer was removed or has a new address')
+      beat?.close('the peer was removed or has a new address')
       this.#peers.delete(member)
       this.#lost(member)
       if (same === undefined) this.#liveness?.remove(member)
@@ -181,7 +181,7 @@ export class Peers implements OutgoingHost {
       const link = peer.beat!
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
       if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatReconnectMs)) {
-        link.renew('no answer to beats')
+        link.renew('no response to beats')
       }
       if (!link.isOpen) continue
       const chunk = link.add(beatBytes)
@@ -282,7 +282,7 @@ export class Peers implements OutgoingHost {
   }
 
   onResponse ({ peer, purpose }: Outgoing, key: number, body: Reader): void {
-    if (purpose !== Purpose.beat || key !== FrameKey.beat) throw new ProtocolError(`an answer of key ${key}`)
+    if (purpose !== Purpose.beat || key !== FrameKey.beat) throw new ProtocolError(`a response with key ${key}`)
     const incarnation = body.int64()
     body.expectEnd()
     this.#liveness?.heard(peer.member, incarnation)

@@ -103,8 +103,9 @@ export class Reception {
     this.#connections.add(incoming)
     this.host.counted(this.#connections.size)
     if (this.#closing) connection.destroy(stopReason)
-    else if (this.#connections.size > 2 * this.limits.connectionsMax) incoming.drop('too many to tell each of them')
-    else if (this.#connections.size > this.limits.connectionsMax) {
+    else if (this.#connections.size > 2 * this.limits.connectionsMax) {
+      incoming.drop('too many connections to send each a rejection')
+    } else if (this.#connections.size > this.limits.connectionsMax) {
       incoming.close(RejectReason.full, `${this.limits.connectionsMax} connections of other brokers are open`)
     }
     return incoming
@@ -138,7 +139,7 @@ export class Reception {
 }
 
 const noResponse: Uint8Array = new Uint8Array(0)
-const stopReason = 'the broker stops'
+const stopReason = 'the broker is stopping'
 
 /** One incoming connection. */
 export class Incoming implements FrameHandler {
@@ -204,7 +205,7 @@ export class Incoming implements FrameHandler {
       host.received(hello.from, key, bytes, start + headerBytes, end)
       return
     }
-    if (key !== FrameKey.beat) throw new ProtocolError(`key ${key} among beats`)
+    if (key !== FrameKey.beat) throw new ProtocolError(`key ${key} on a beat connection`)
     reader.int64()
     reader.expectEnd()
     if (correlation !== this.#beatCorrelation) {
@@ -221,7 +222,7 @@ export class Incoming implements FrameHandler {
     const reader = this.#reception.reader.reset(bytes, start, end)
     const { key, version, correlation } = readHeader(reader)
     if (version !== 0 && (key === FrameKey.hello || key === FrameKey.discover || key === FrameKey.join)) {
-      this.close(RejectReason.version, `version ${version} of what opens a connection`, correlation)
+      this.close(RejectReason.version, `an opening frame of version ${version}`, correlation)
       return
     }
     switch (key) {
@@ -235,20 +236,20 @@ export class Incoming implements FrameHandler {
       case FrameKey.join: {
         this.#ask()
         const body = decodeUntrusted(bytes.subarray(start + headerBytes, end))
-        if (typeof body !== 'object' || body === null) throw new ProtocolError('a join that says nothing')
+        if (typeof body !== 'object' || body === null) throw new ProtocolError('a join without a registration')
         if (host.identity === undefined) {
           this.reject(correlation, RejectReason.unavailable, 'this broker belongs to no cluster yet')
         } else host.join(this, correlation, body)
         break
       }
       default:
-        throw new ProtocolError(`key ${key} opens no connection`)
+        throw new ProtocolError(`key ${key} cannot open a connection`)
     }
   }
 
   #ask (): void {
     if (++this.#requestCount > requestsMax) {
-      throw new ProtocolError(`more than ${requestsMax} questions over one connection`)
+      throw new ProtocolError(`more than ${requestsMax} requests on one connection`)
     }
     this.#since = undefined
     this.#waitMsMax = joinMsMax
@@ -256,8 +257,8 @@ export class Incoming implements FrameHandler {
 
   #onHello (hello: Hello | undefined, correlation: number): void {
     const { identity } = this.#reception.host
-    if (hello === undefined) return this.close(RejectReason.malformed, 'no hello of this protocol', correlation)
-    if (this.#requestCount > 0) return this.close(RejectReason.malformed, 'a hello behind a question', correlation)
+    if (hello === undefined) return this.close(RejectReason.malformed, 'a hello of another protocol', correlation)
+    if (this.#requestCount > 0) return this.close(RejectReason.malformed, 'a hello after a request', correlation)
     if (identity === undefined) {
       this.#reception.host.sought?.(hello.clusterId)
       return this.close(RejectReason.unavailable, 'this broker belongs to no cluster yet', correlation)
@@ -267,7 +268,8 @@ export class Incoming implements FrameHandler {
     if (version < hello.versionMin || version < protocolRange.min) {
       return this.close(
         RejectReason.version,
-        `${description} in versions ${hello.versionMin} to ${hello.versionMax}; spoken are ${protocolRange.min} to ${protocolRange.max}`,
+        `${description} in versions ${hello.versionMin} to ${hello.versionMax}; ` +
+          `this broker supports ${protocolRange.min} to ${protocolRange.max}`,
         correlation
       )
     }
@@ -284,7 +286,7 @@ export class Incoming implements FrameHandler {
     if (hello.from === identity.member) {
       return this.close(
         RejectReason.member,
-        `${description}, which is this broker: two run with one data folder, or its copy`,
+        `${description}, which is this broker: two brokers use the same data folder, or a copy of it`,
         correlation
       )
     }
@@ -314,7 +316,7 @@ export class Incoming implements FrameHandler {
     this.#waitMsMax = helloMsMax
     const frame = packedFrame(FrameKey.joined, correlation, body)
     if (frame.length <= responseBytesMax) this.#send(frame)
-    else this.reject(correlation, RejectReason.unavailable, `an answer of ${frame.length} bytes`)
+    else this.reject(correlation, RejectReason.unavailable, `a response of ${frame.length} bytes is too large`)
   }
 
   /** Rejects one request and leaves the connection open. */
@@ -341,18 +343,18 @@ export class Incoming implements FrameHandler {
     if (this.#closed || this.#hello !== undefined) return
     this.#since ??= now
     if (now - this.#since <= this.#waitMsMax) return
-    if (this.#requestCount === 0) this.close(RejectReason.late, `nothing was said within ${helloMsMax} ms`)
-    else this.drop('asked and did not leave')
+    if (this.#requestCount === 0) this.close(RejectReason.late, `no frame arrived within ${helloMsMax} ms`)
+    else this.drop('the connection stayed open after its request')
   }
 
   #send (frame: Uint8Array): void {
     if (this.#closed) return
     this.#reception.host.traffic(0, frame.length)
     this.#connection.write([frame])
-    if (this.#connection.unsentBytes > unsentBytesMax + frame.length) this.drop('does not take its answers')
+    if (this.#connection.unsentBytes > unsentBytesMax + frame.length) this.drop('the peer does not read its responses')
   }
 
   #warn (code: RejectReason, reason: string): void {
-    this.#reception.host.warn(code, { remote: this.remote }, `refused (${rejectReasonNames[code]}): ${reason}`)
+    this.#reception.host.warn(code, { remote: this.remote }, `rejected (${rejectReasonNames[code]}): ${reason}`)
   }
 }

@@ -108,7 +108,7 @@ export class SendQueue {
   /** Called when the kernel has accepted the oldest outstanding write. */
   taken (): void {
     const chunks = this.#leaving.shift()
-    assert(chunks !== undefined, 'what has left was written')
+    assert(chunks !== undefined, 'a completed write was outstanding')
     this.#free(chunks)
   }
 

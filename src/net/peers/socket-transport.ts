@@ -119,7 +119,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     socket.setKeepAlive(true, keepAliveMs)
     // Node counts a partly sent write as activity, so a slow peer does not time out.
     socket.setTimeout(this.#stalledMs, () => {
-      if (socket.writableLength > 0) this.destroy(`nothing was taken for ${this.#stalledMs} ms`)
+      if (socket.writableLength > 0) this.destroy(`the peer read nothing for ${this.#stalledMs} ms`)
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       this.#reason ??= error.code ?? error.message
@@ -147,7 +147,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
   }
 
   starved (): void {
-    this.#break('no memory left for its frames')
+    this.#break('no memory left for incoming frames')
   }
 
   #break (reason: string): void {

@@ -53,6 +53,6 @@ t.test(
     early.close()
     t.equal(await broker.end('SIGTERM'), 0)
     t.match(broker.stderr(), /only 200 files and connections.*LimitNOFILE/, 'the start warns')
-    t.equal(broker.stderr().match(/connections refused/g)?.length, 1, 'one line for many clients')
+    t.equal(broker.stderr().match(/connections rejected/g)?.length, 1, 'one line for many clients')
   }
 )

@@ -254,14 +254,14 @@ t.test('a request has its time: to be sent, to be answered, to be read', async t
     const server = await Server.open(t, own, hasty)
     await server.ask(t, bytes)
     await server.ended(1)
-    t.match(server.closed, [/an HTTP request was not over after 50 ms/], name)
+    t.match(server.closed, [/an HTTP request timed out after 50 ms/], name)
   }
   const server = await Server.open(t, { metrics: async () => ({ contentType: 'text/plain', text: hugePage }) }, hasty)
   const client = await server.connect(t)
   client.pause()
   client.write(request('GET /metrics'))
   await server.ended(1)
-  t.match(server.closed, [/an HTTP request was not over after 50 ms/], 'a client that does not read')
+  t.match(server.closed, [/an HTTP request timed out after 50 ms/], 'a client that does not read')
 })
 
 t.test('nothing waits for the time of a request that is over', async t => {

@@ -42,11 +42,11 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     [{ clusterId: 'another' }, RejectReason.cluster, /cluster another; this is cluster cluster-1/],
     [{ clusterId: '' }, RejectReason.cluster, /cluster/],
     [{ to: 9 as MemberId }, RejectReason.member, /to member 9; this is member 1/],
-    [{ from: 1 as MemberId }, RejectReason.member, /two run with one data folder/],
+    [{ from: 1 as MemberId }, RejectReason.member, /two brokers use the same data folder/],
     [{ from: 0 as MemberId }, RejectReason.malformed, /member 0/],
     [{ from: -3 as MemberId }, RejectReason.malformed, /member -3/],
     [{ purpose: 3 as Purpose }, RejectReason.malformed, /purpose 3/],
-    [{ versionMin: 2, versionMax: 5 }, RejectReason.version, /versions 2 to 5; spoken are 1 to 1/],
+    [{ versionMin: 2, versionMax: 5 }, RejectReason.version, /versions 2 to 5; this broker supports 1 to 1/],
     [{ versionMin: 0, versionMax: 0 }, RejectReason.version, /versions 0 to 0/]
   ]
   for (const [changes, code, reason] of cases) {
@@ -64,7 +64,7 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     ],
     [2, 2, 2, 3]
   )
-  t.equal(broker.said(/^refused \(cluster\)/).length, 1, 'a flood of refusals is a line now and then')
+  t.equal(broker.said(/^rejected \(cluster\)/).length, 1, 'a flood of refusals is a line now and then')
   await until(() => broker.count(metrics.peerConnections) === 0)
 })
 

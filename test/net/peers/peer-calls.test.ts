@@ -53,7 +53,7 @@ t.test('a member says who it is, and so does a broker that is none yet', async t
   )
   await t.rejects(
     calls.join(at, { nodeName: 'x' }, longMs),
-    /refused \(unavailable\): this broker belongs to no cluster yet/
+    /rejected \(unavailable\): this broker belongs to no cluster yet/
   )
   const peer = await RawPeer.connect(t, responding)
   peer.write(helloFrame(hello(broker)))
@@ -116,7 +116,7 @@ t.test('questions are bounded, in number and in time', async t => {
   const broker = await joinable(t, () => undefined)
   const peer = await RawPeer.connect(t, broker)
   for (let i = 0; i < 17; i++) peer.write(packedFrame(FrameKey.discover, i, undefined))
-  t.match(await peer.rejection(), { code: RejectReason.malformed, reason: /more than 16 questions/ })
+  t.match(await peer.rejection(), { code: RejectReason.malformed, reason: /more than 16 requests/ })
   const joining = await Promise.all(Array.from({ length: 5 }, async () => await RawPeer.connect(t, broker)))
   for (const other of joining) for (let i = 0; i < 16; i++) other.write(packedFrame(FrameKey.join, i, {}))
   await until(() => joining.flatMap(({ frames }) => frames).length === 16)
@@ -125,14 +125,14 @@ t.test('questions are bounded, in number and in time', async t => {
     '64 wait, the others are told so'
   )
   t.equal(broker.count(metrics.peerRefusals, peerRejectionReasons.indexOf('full')), 16)
-  await t.rejects(calls.join(broker.address, { bytes: new Uint8Array(70_000) }, longMs), /at most 65536 are taken/)
+  await t.rejects(calls.join(broker.address, { bytes: new Uint8Array(70_000) }, longMs), /at most 65536 are allowed/)
 })
 
 t.test('a controller that is not there, or says too much', async t => {
   const broker = await joinable(t, body => body.much ? { bytes: new Uint8Array(5_000_000) } : undefined)
   await t.rejects(calls.join(broker.address, { much: true }, longMs), /unavailable.*5000\d+ bytes/)
   const waits = calls.join(broker.address, {}, longMs)
-  const ended = t.rejects(waits, /unavailable.*the controller does not answer \(dead\)/)
+  const ended = t.rejects(waits, /unavailable.*the controller does not respond \(dead\)/)
   await until(() => broker.got('join').length === 2)
   await broker.system.stop(2 as never)
   await ended
@@ -141,11 +141,11 @@ t.test('a controller that is not there, or says too much', async t => {
 t.test('answers that are none', async t => {
   const fake = await FakeBroker.listen(t, 2)
   const responses: ReadonlyArray<[bytes: Uint8Array, reason: RegExp]> = [
-    [frameOf(FrameKey.joined, 0, encode({})), /malformed answer: key 20009/],
-    [frameOf(FrameKey.discovered, 0, Buffer.from([0xc1])), /malformed answer/],
-    [frameOf(FrameKey.discovered, 0, Buffer.from([0xdf, 0xff, 0xff, 0xff, 0xff])), /malformed answer/],
-    [frameOf(FrameKey.discovered, 0, new Uint8Array(0)), /malformed answer/],
-    [frameOf(FrameKey.rejected, 0, new Uint8Array(1)), /malformed answer/],
+    [frameOf(FrameKey.joined, 0, encode({})), /malformed response: key 20009/],
+    [frameOf(FrameKey.discovered, 0, Buffer.from([0xc1])), /malformed response/],
+    [frameOf(FrameKey.discovered, 0, Buffer.from([0xdf, 0xff, 0xff, 0xff, 0xff])), /malformed response/],
+    [frameOf(FrameKey.discovered, 0, new Uint8Array(0)), /malformed response/],
+    [frameOf(FrameKey.rejected, 0, new Uint8Array(1)), /malformed response/],
     [Buffer.from([0x7f, 0xff, 0xff, 0xff]), /a frame of 2147483647 bytes/],
     [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), /a frame of/]
   ]
@@ -167,7 +167,7 @@ t.test('time runs out: for an answer, and for who is connected and says nothing'
   await scheduler.advance(50)
   t.same(await requested, { nodeName: 'fresh' })
   network.cutOff(3, 4)
-  const late = t.rejects(other.discover({ host: 'x', port: 3 }, 100), /no answer within 100 ms/)
+  const late = t.rejects(other.discover({ host: 'x', port: 3 }, 100), /no response within 100 ms/)
   await scheduler.advance(100)
   await late
   network.cut.clear()
@@ -212,11 +212,11 @@ t.test('a join that is not understood is refused, and no controller sees it', as
   }
   await t.rejects(
     calls.join(broker.address, { ...good, features: 7 }, longMs),
-    /refused \(malformed\): not understood: its field kind is wrong/
+    /rejected \(malformed\): not understood: its field kind is wrong/
   )
   await t.rejects(
     calls.join(broker.address, { ...good, name: 'no name' }, longMs),
-    /refused \(malformed\): not understood: its field name is wrong/
+    /rejected \(malformed\): not understood: its field name is wrong/
   )
   t.equal(broker.received.filter(({ message }) => message.kind === 'join').length, 0)
   calls.join(broker.address, { ...good, more: 'of a later version' }, longMs).catch(() => {})

@@ -234,7 +234,7 @@ t.test('messages to nobody, and such as are too large, are dropped and counted',
   a.raft({ to: b.member, ...entries(0, 90_000) })
   await until(() => b.got('raft-in').length === 1)
   t.same([droppedFor(a, 'no-peer'), droppedFor(a, 'too-large')], [3, 2])
-  t.equal(a.said(/larger than brokers send/).length, 1)
+  t.equal(a.said(/above the size limit between brokers/).length, 1)
 })
 
 t.test('a peer that is elsewhere now is found there, one that is no peer any more is left', async t => {

@@ -104,7 +104,7 @@ t.test('memory that is leaving is not touched, and comes back in the order of th
   t.same(writes.map(piece => piece[0]), [1, 101, 2, 102, 3, 103, 4, 104, 5].slice(0, writes.length), 'each as it was')
   t.same(new Set(writes.map(piece => piece.buffer)).size, writes.length)
   for (let i = sink.writes.length; i > 0; i--) queue.taken()
-  t.throws(() => queue.taken(), /has left was written/)
+  t.throws(() => queue.taken(), /completed write was outstanding/)
   queue.close()
   t.equal(pool.lentBytes, 0)
 })

@@ -180,7 +180,7 @@ t.test('a peer that takes nothing is given up; one that is slow is not', async t
     setImmediate(() => sockets[0]!.pause())
   }, 20)
   await until(() => dead.end !== undefined)
-  t.equal(dead.end!.text, `nothing was taken for ${stalledMs} ms`)
+  t.equal(dead.end!.text, `the peer read nothing for ${stalledMs} ms`)
   t.equal(slow.end, undefined)
   clearInterval(feed)
   sockets[0]!.resume()

@@ -193,7 +193,7 @@ t.test('a connection for batches that leads nowhere is made anew, though the bea
   a.raft({ ...timeoutNow, to: b.member })
   await scheduler.advance(10)
   t.equal(b.got('raft-in').length, 1)
-  t.equal(a.said(/link to a peer ended: .* hellos were not answered/).length, 1)
+  t.equal(a.said(/link to a peer ended: .* hellos got no response/).length, 1)
   t.same(statuses(a), ['2 up'])
 })
 

@@ -116,7 +116,7 @@ function alter (
     ({ results }: ConfigsAltered) => {
       const byName = new Map(topics.map(({ topic }, i) => [topic, results[i]]))
       return respond(topic =>
-        byName.get(topic) ?? rejection('the controller said nothing of it', ErrorCode.UNKNOWN_SERVER_ERROR)
+        byName.get(topic) ?? rejection('the controller returned no result', ErrorCode.UNKNOWN_SERVER_ERROR)
       )
     }
   )

@@ -41,6 +41,6 @@ export function askController<R extends Reply, Response> (
 
 function rejection ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {
   return reason === 'expired'
-    ? [ErrorCode.REQUEST_TIMED_OUT, 'the controller did not answer in time']
-    : [ErrorCode.NOT_CONTROLLER, 'the controller cannot be asked at this moment']
+    ? [ErrorCode.REQUEST_TIMED_OUT, 'the request to the controller timed out']
+    : [ErrorCode.NOT_CONTROLLER, 'the controller is not available']
 }

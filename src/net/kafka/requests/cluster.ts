@@ -96,7 +96,7 @@ export function handleDescribeQuorum (
           : {
             index,
             errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-            errorMessage: 'only the group of the metadata is told of'
+            errorMessage: 'only the metadata quorum can be described'
           }
       )
     })),

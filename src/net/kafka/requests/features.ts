@@ -82,5 +82,5 @@ function featureProblem (
 ): string | undefined {
   if (name === transactionFeature) return `${name} follows from ${levelFeature}`
   if (name !== levelFeature) return `there is no feature ${name}, only ${levelFeature}`
-  return maxVersionLevel < 1 ? `${levelFeature} cannot be taken away` : undefined
+  return maxVersionLevel < 1 ? `${levelFeature} cannot be disabled` : undefined
 }

@@ -39,7 +39,7 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
     return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
   }
   if (missing === undefined) {
-    exchange.respond(respond('the partition that it belongs to has no leader at this moment'))
+    exchange.respond(respond('the coordinator partition has no leader'))
     return true
   }
   const { name } = missing
@@ -49,7 +49,7 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
     { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs },
     controllerDeadlineMs(makeTopicMs),
     (_errorCode, errorMessage) => respond(errorMessage),
-    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being made`)
+    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being created`)
   )
   return true
 }

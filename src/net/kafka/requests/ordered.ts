@@ -104,7 +104,7 @@ export function handleOrderedProduce (
       const problem = rejection === undefined
         ? {
           errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
-          errorMessage: 'the message group has a partition only now: send it again'
+          errorMessage: 'the message group was just assigned a partition: retry the request'
         }
         : { errorCode: rejection.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: rejection.errorMessage ?? null }
       return {

@@ -256,7 +256,7 @@ class ProduceRequest implements Requester {
     if (this.#request.acks === 0) {
       // With acks=0 there is no response, so closing the connection is the only way to signal an error.
       this.#exchange.pass()
-      if (failed) this.#exchange.session.end('a batch without acknowledgement was refused')
+      if (failed) this.#exchange.session.end('a batch with acks=0 was rejected')
       return
     }
     this.#exchange.respond(

@@ -116,7 +116,7 @@ function askCoordinator<R extends ProducerReady | TransactionJoined | Transactio
  */
 export function closeIfLate ({ session }: Exchange, errorCode: number): void {
   if (errorCode === ErrorCode.NETWORK_EXCEPTION) {
-    session.connection.destroy("a transaction's request came over an older connection than its producer's newest")
+    session.connection.destroy('a transactional request arrived after its producer moved to a newer connection')
   }
 }
 
