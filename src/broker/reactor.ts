@@ -81,7 +81,7 @@ const filesReadMax = 128
 const closeUnusedEveryS = 15
 const listenPollMs = 5
 /** A start that waits longer than this logs what it is waiting for. */
-const tellWaitMs = 1000
+const logWaitMs = 1000
 /** Elections take about a second, so only partitions that stay without a leader are worth a log line. */
 const leaderlessEveryS = 10
 /** The time for handing over all leaderships. Each transfer takes a few milliseconds, and many run concurrently. */
@@ -96,7 +96,7 @@ const lingerMsMax = 2000
 /** The silence after which clients count as gone. They refresh metadata and move within a few round trips. */
 const quietMs = 300
 const drainPollMs = 5
-const jobsBackMs = 250
+const jobsReleaseMs = 250
 /** The maximum decompressed size of a batch that is searched for a timestamp. */
 const decompressedBytesMax = 64 * 1024 * 1024
 
@@ -344,10 +344,10 @@ class Reactor {
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
     const { clients, ofThread } = spec
     const { clock } = this.#ports
-    let tellAt = this.#context.thread === 0 && clients === 'kafka' ? clock.monotonicMs() + tellWaitMs : Infinity
+    let logAt = this.#context.thread === 0 && clients === 'kafka' ? clock.monotonicMs() + logWaitMs : Infinity
     while (this.#gateway?.metadata.ready !== true) {
-      if (clock.monotonicMs() >= tellAt) {
-        tellAt = Infinity
+      if (clock.monotonicMs() >= logAt) {
+        logAt = Infinity
         this.#logger.info({}, 'waiting for the metadata of the cluster before clients are served')
       }
       if (this.#unfit !== undefined) throw this.#unfit
@@ -379,7 +379,7 @@ class Reactor {
       await this.#ports.sleep(drainPollMs)
     }
     // The partitions close next, so allow time for the release of the workers' jobs to be written.
-    if (this.#jobs?.end() === true) await this.#ports.sleep(jobsBackMs)
+    if (this.#jobs?.end() === true) await this.#ports.sleep(jobsReleaseMs)
   }
 
   /**

@@ -18,7 +18,7 @@ import type { FramePool, FrameWaiter } from './frame-pool.ts'
 const lengthBytes = 4
 /**
  * A partial frame smaller than this is kept outside the pool, so that connections that send only a length or a header
- * take no memory from others. All pool buffers are larger, so the size tells the two kinds apart.
+ * take no memory from others. All pool buffers are larger, so the size tells the two kinds unpooled.
  */
 const stubBytes = 512
 /** A frame's buffer is at most this multiple of the bytes received, so a false length costs little memory. */
@@ -73,7 +73,7 @@ export class FrameCutter implements FrameWaiter {
   #stalled = false
   #stalledAt = 0
   /** A copy, outside the pool, of a partial frame that waits for pool memory. Nothing is read while it is set. */
-  #apart: Uint8Array | undefined
+  #unpooled: Uint8Array | undefined
   #ended = false
 
   constructor ({ shared, pool, owner, frameBytesMin, frameBytesMax, claimBytesMax }: CutterOptions) {
@@ -97,7 +97,7 @@ export class FrameCutter implements FrameWaiter {
 
   /** Whether reading must pause, because the cutter waits for its owner or for memory. */
   get waits (): boolean {
-    return this.#stalled || this.#apart !== undefined
+    return this.#stalled || this.#unpooled !== undefined
   }
 
   /** Whether a frame waits for the owner to accept it. */
@@ -141,7 +141,7 @@ export class FrameCutter implements FrameWaiter {
    * @returns a buffer that the caller must return to the pool once the accepted frames are no longer in use
    */
   offerAgain (): Uint8Array | undefined {
-    if (!this.#stalled || this.#apart !== undefined) return undefined
+    if (!this.#stalled || this.#unpooled !== undefined) return undefined
     const assembly = this.#assembly!
     this.#stalled = false
     this.#assembly = undefined
@@ -153,17 +153,17 @@ export class FrameCutter implements FrameWaiter {
   close (): void {
     this.#ended = true
     this.#pool.leave(this)
-    this.#apart = undefined
+    this.#unpooled = undefined
     const assembly = this.#assembly
     this.#assembly = undefined
     if (assembly !== undefined) this.#release(assembly)
   }
 
   memoryFree (): void {
-    const apart = this.#apart!
-    this.#apart = undefined
-    this.#keep(apart, 0, apart.length, this.#frameBytes, false)
-    if (!this.#ended && this.#apart === undefined) this.#owner.resume()
+    const unpooled = this.#unpooled!
+    this.#unpooled = undefined
+    this.#keep(unpooled, 0, unpooled.length, this.#frameBytes, false)
+    if (!this.#ended && this.#unpooled === undefined) this.#owner.resume()
   }
 
   /**
@@ -228,7 +228,7 @@ export class FrameCutter implements FrameWaiter {
       assembly.set(bytes.subarray(start, end))
       this.#assembly = assembly
     } else if (this.#pool.wait(this, wanted, kept)) {
-      this.#apart = bytes.slice(start, end)
+      this.#unpooled = bytes.slice(start, end)
     } else {
       this.#ended = true
       this.#owner.starved()

@@ -36,7 +36,7 @@ const ownDelete = 2
 const other = 4
 
 const defaultTube = 'default'
-const watchedAtFirst: readonly string[] = [defaultTube]
+const initiallyWatched: readonly string[] = [defaultTube]
 
 /** The connection of the client. */
 export interface ClientLine {
@@ -57,7 +57,7 @@ export class Client implements JobRequester {
   readonly #reservations = new Reservations()
   #used = defaultTube
   /** The array is replaced, never mutated, because claims in flight refer to it. */
-  #watched = watchedAtFirst
+  #watched = initiallyWatched
   /** The kinds of all commands that began since the last time no command was in flight. */
   #kinds = 0
   /** The parameters of the put whose body is being received. */
@@ -68,7 +68,7 @@ export class Client implements JobRequester {
   #isWorker = false
   /** False once the client has sent its last byte or left: its reserves then no longer wait for jobs. */
   #mayWait = true
-  #isGone = false
+  #hasLeft = false
   #isShutdown = false
 
   constructor (host: ClientHost, connection: ClientLine) {
@@ -102,8 +102,8 @@ export class Client implements JobRequester {
    * @param isShutdown  whether the broker is stopping; the jobs then get their attempts back
    */
   leave (isShutdown = false): void {
-    if (this.#isGone) return
-    this.#isGone = true
+    if (this.#hasLeft) return
+    this.#hasLeft = true
     this.#mayWait = false
     this.#isShutdown = isShutdown
     const claims: number[] = []
@@ -136,9 +136,9 @@ export class Client implements JobRequester {
       case 'delete':
         return this.#delete(command, line.lastId())
       case 'release':
-        return this.#giveUp(command, line.id(), line.uint32(), line.lastUint32())
+        return this.#releaseOrBury(command, line.id(), line.uint32(), line.lastUint32())
       case 'bury':
-        return this.#giveUp(command, line.id(), line.lastUint32(), 0)
+        return this.#releaseOrBury(command, line.id(), line.lastUint32(), 0)
       case 'touch':
         return this.#touch(command, line.lastId())
       case 'reserve-job':
@@ -263,7 +263,7 @@ export class Client implements JobRequester {
   #reserve (command: Command, seconds: number): boolean {
     if (Number.isNaN(seconds)) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, ownDelete)) return false
-    this.#work()
+    this.#countAsWorker()
     const { port, metrics: row } = this.#host
     const part = this.#open(command.name)
     const open = this.#queue.at(part)
@@ -308,7 +308,7 @@ export class Client implements JobRequester {
   }
 
   /** Handles `release` and `bury`, which only the client that reserved the job may send. */
-  #giveUp (command: Command, id: number, priority: number, delaySeconds: number): boolean {
+  #releaseOrBury (command: Command, id: number, priority: number, delaySeconds: number): boolean {
     if (id === -1 || priority === -1 || delaySeconds === -1) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, other, 0)) return false
     if (this.#reservations.get(id) === undefined) return this.#respondNow(responses.notFound)
@@ -438,7 +438,7 @@ export class Client implements JobRequester {
     return true
   }
 
-  #work (): void {
+  #countAsWorker (): void {
     if (this.#isWorker) return
     this.#isWorker = true
     this.#host.metrics.add(metrics.jobWorkers)
@@ -483,7 +483,7 @@ export class Client implements JobRequester {
     }
     const errorCode = reply === undefined ? ErrorCode.UNKNOWN_SERVER_ERROR : (reply as JobDone).errorCode
     if (errorCode !== ErrorCode.NONE) {
-      this.#takeBack(open)
+      this.#recover(open)
       this.#respond(
         part,
         name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? responses.outOfMemory : responses.internalError
@@ -513,7 +513,7 @@ export class Client implements JobRequester {
   #claimed (part: number, open: OpenCommand, job: ClaimedJob | undefined): void {
     const { now } = this.#host.port
     if (job !== undefined) {
-      if (this.#isGone) this.#abandon([open.token], true)
+      if (this.#hasLeft) this.#abandon([open.token], true)
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
@@ -528,10 +528,10 @@ export class Client implements JobRequester {
    * Handles a command that failed or whose outcome is unknown: releases any job that the command may have reserved, and
    * restores the reservation that it may have ended.
    */
-  #takeBack ({ name, token, reservation }: OpenCommand): void {
+  #recover ({ name, token, reservation }: OpenCommand): void {
     if (isClaim(name)) this.#abandon([token], true)
     else if (reservation !== undefined && name !== 'touch') {
-      if (this.#isGone) this.#abandon([reservation.token], this.#isShutdown)
+      if (this.#hasLeft) this.#abandon([reservation.token], this.#isShutdown)
       else this.#reservations.restore(reservation)
     }
   }

@@ -29,10 +29,10 @@ const makeTopicMs = 5000
 const makeTopicPauseMs = 1000
 /** A leader replies at once or after one disk write, so one that takes longer than this is considered gone. */
 const responseMsMax = 30_000
-const pauseMs = 50
+const retryPauseMs = 50
 const heldMs = 1000
 /** How long a request is retried, counted from its first rejection. */
-const againMsMax = 10_000
+const retryMsMax = 10_000
 /**
  * How often the term is checked while requests are in flight to another broker. A leader that hands over responds
  * within this time.
@@ -167,7 +167,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 
   retry (attempt: JobAttempt): void {
     this.#waiting.push(attempt)
-    if (this.#waiting.length === 1) this.#gateway.onTimer(pauseMs, this)
+    if (this.#waiting.length === 1) this.#gateway.onTimer(retryPauseMs, this)
   }
 
   timeUp (): void {
@@ -253,7 +253,7 @@ class JobAttempt implements Requester {
   #retry (): void {
     const { now } = this.#jobs
     // If a leader held the request for a while, this is a new leader change, which gets the full retry period.
-    if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + againMsMax
+    if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + retryMsMax
     if (now < this.#endMs) this.#jobs.retry(this)
     else this.#requester.onReply(this.#part, undefined)
   }

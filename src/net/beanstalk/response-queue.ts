@@ -18,7 +18,7 @@ export class OpenCommand {
 }
 
 /** A scratch buffer for responses that complete out of order. */
-const aside = new ResponseText()
+const scratch = new ResponseText()
 
 export class ResponseQueue {
   readonly text = new ResponseText()
@@ -61,12 +61,12 @@ export class ResponseQueue {
 
   /** Returns the buffer to write a command's response into. {@link close} must follow at once. */
   write (part: number): ResponseText {
-    return part === this.#first ? this.text : aside
+    return part === this.#first ? this.text : scratch
   }
 
   close (part: number): void {
     if (part !== this.#first) {
-      this.at(part).response = Uint8Array.from(aside.take())
+      this.at(part).response = Uint8Array.from(scratch.take())
       return
     }
     this.#shift()

@@ -27,7 +27,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   /** Whether the client has finished sending. The connection then ends after the last response. */
   #hasEnded = false
   /** Whether further input from the client is ignored. */
-  #isOver = false
+  #ignoresInput = false
 
   /** @param open  creates the connection that this session owns */
   constructor (host: SessionHost, open: (session: Session) => Connection) {
@@ -46,7 +46,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
    * @param reason  the reason for the log; '' if the client ended the session
    */
   end (reason: string): void {
-    this.#isOver = true
+    this.#ignoresInput = true
     this.#hasEnded = false
     this.flush()
     this.#client.leave(reason !== '')
@@ -74,13 +74,13 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
     this.checkLine(bytes, start, end)
-    return this.#isOver || this.#client.takeLine(this.#line.reset(bytes, start, end))
+    return this.#ignoresInput || this.#client.takeLine(this.#line.reset(bytes, start, end))
   }
 
   /** A web page can make a browser send a POST to this port, and its body must not run as commands. */
   checkLine (bytes: Uint8Array, start: number, end: number): void {
-    if (this.#isOver || !isHttp(bytes, start, end)) return
-    this.#isOver = true
+    if (this.#ignoresInput || !isHttp(bytes, start, end)) return
+    this.#ignoresInput = true
     this.connection.destroy('the client sent an HTTP request to the port of the job queue')
   }
 
@@ -113,7 +113,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   handleClosed (): void {
-    this.#isOver = true
+    this.#ignoresInput = true
     this.#input.close()
     this.#client.leave()
     this.#host.closed(this)
@@ -130,7 +130,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   quit (): void {
-    this.#hasEnded = this.#isOver = true
+    this.#hasEnded = this.#ignoresInput = true
     this.dirty()
   }
 

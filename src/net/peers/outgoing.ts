@@ -181,9 +181,9 @@ class Attempt implements FrameHandler {
   isOpen = false
   openedAt = 0
   /** Whether the link has abandoned this attempt. */
-  #over = false
+  #isAbandoned = false
   #absent = false
-  #helloLeft = false
+  #helloSent = false
   /**
    * The number of hellos since the last welcome. It is -Infinity until the peer has welcomed a repeated hello, which
    * older versions never do.
@@ -202,11 +202,11 @@ class Attempt implements FrameHandler {
   }
 
   add (bytes: number): Chunk | undefined {
-    return this.isOpen && !this.#over ? this.#queue.add(bytes) : undefined
+    return this.isOpen && !this.#isAbandoned ? this.#queue.add(bytes) : undefined
   }
 
   flush (): void {
-    if (!this.isOpen || this.#over) return
+    if (!this.isOpen || this.#isAbandoned) return
     const bytes = this.#queue.flush(this.#connection)
     if (bytes > 0) this.#host.sent(bytes)
   }
@@ -232,19 +232,19 @@ class Attempt implements FrameHandler {
   }
 
   abandon (reason: string): void {
-    this.#over = true
+    this.#isAbandoned = true
     this.#host.cancel(this.#deadline)
     this.#connection.destroy(reason)
   }
 
   opened (): void {
-    if (!this.#over) {
-      this.#helloLeft = this.#connection.write([helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))])
+    if (!this.#isAbandoned) {
+      this.#helloSent = this.#connection.write([helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))])
     }
   }
 
   frame (bytes: Uint8Array, start: number, end: number): void {
-    if (this.#over) return
+    if (this.#isAbandoned) return
     try {
       const reader = this.#reader.reset(bytes, start, end)
       const { key, version } = readHeader(reader)
@@ -283,8 +283,8 @@ class Attempt implements FrameHandler {
   }
 
   taken (): void {
-    if (!this.#helloLeft) {
-      this.#helloLeft = true
+    if (!this.#helloSent) {
+      this.#helloSent = true
       return
     }
     this.#queue.taken()

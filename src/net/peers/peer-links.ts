@@ -207,7 +207,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     writePrefix(chunk.view, at, bytes, FrameKey.raft, link.version)
     chunk.bytes.set(this.#groups.bytesOf(group), at + prefixBytes)
     writeRaftMessage(message, chunk.bytes, chunk.view, at + prefixBytes + groupKeyBytes)
-    this.#leavesAtTurnEnd(link, out)
+    this.#flushAtTurnEnd(link, out)
   }
 
   /** @returns false if the frame was dropped */
@@ -223,7 +223,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     writePrefix(chunk.view, at, bytes, key, link.version)
     if (group !== undefined) chunk.bytes.set(this.#groups.bytesOf(group), at + prefixBytes)
     chunk.bytes.set(packed, chunk.filled - packed.length)
-    this.#leavesAtTurnEnd(link, this.#out!)
+    this.#flushAtTurnEnd(link, this.#out!)
     return true
   }
 
@@ -256,7 +256,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#metrics.add(metrics.peerDropped, 1, reason)
   }
 
-  #leavesAtTurnEnd (link: Outgoing, out: Outbox): void {
+  #flushAtTurnEnd (link: Outgoing, out: Outbox): void {
     if (link.isDirty) return
     link.isDirty = true
     this.#dirty.push(link)

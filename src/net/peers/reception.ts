@@ -230,11 +230,11 @@ export class Incoming implements FrameHandler {
         this.#onHello(readHello(reader), correlation)
         break
       case FrameKey.discover:
-        this.#ask()
+        this.#countRequest()
         this.#send(packedFrame(FrameKey.discovered, correlation, host.discovered()))
         break
       case FrameKey.join: {
-        this.#ask()
+        this.#countRequest()
         const body = decodeUntrusted(bytes.subarray(start + headerBytes, end))
         if (typeof body !== 'object' || body === null) throw new ProtocolError('a join without a registration')
         if (host.identity === undefined) {
@@ -247,7 +247,7 @@ export class Incoming implements FrameHandler {
     }
   }
 
-  #ask (): void {
+  #countRequest (): void {
     if (++this.#requestCount > requestsMax) {
       throw new ProtocolError(`more than ${requestsMax} requests on one connection`)
     }

@@ -56,11 +56,11 @@ export class RemoteRequests {
     const expectsReply = waitMs !== undefined
     if (!isValidRemoteMessage(message, kinds) || expectsReply !== (kinds.get(message.kind)!.replyKind !== undefined)) {
       this.#host.rejected(from, message.kind)
-      if (expectsReply) this.#respond(origin, notTaken)
+      if (expectsReply) this.#respond(origin, failureReply)
     } else if (!expectsReply) {
       if (actor !== undefined) out.tell(actor, message)
     } else if (actor === undefined || this.#open.size >= remoteRequestsMax) {
-      this.#respond(origin, notTaken)
+      this.#respond(origin, failureReply)
     } else {
       this.#open.set(out.ask<Request>(actor, message, Math.min(waitMs, waitMsMax)), origin)
     }
@@ -78,7 +78,7 @@ export class RemoteRequests {
   #respond ({ from, life, number, thread }: Origin, reply: Message): void {
     const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies RemoteReply)
     // A short failure reply may still fit. If it does not, the request times out at the sender.
-    if (!this.#host.respond(from, pack(reply)) && reply !== notTaken) this.#host.respond(from, pack(notTaken))
+    if (!this.#host.respond(from, pack(reply)) && reply !== failureReply) this.#host.respond(from, pack(failureReply))
   }
 
   #isNew (incarnation: number, number: number): boolean {
@@ -92,4 +92,4 @@ export class RemoteRequests {
 }
 
 /** The failure reply. No request expects this kind, so the sender reports the request as undeliverable. */
-const notTaken: Message = { kind: 'undeliverable' }
+const failureReply: Message = { kind: 'undeliverable' }

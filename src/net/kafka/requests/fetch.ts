@@ -294,11 +294,11 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   #watch (i: number): void {
-    this.#ask(i, this.#shownEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs)
+    this.#ask(i, this.#readableEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs)
   }
 
   /** Returns the exclusive end of the offsets that the client may read from this partition. */
-  #shownEnd ({ highWatermark, lastStableOffset }: Part): number {
+  #readableEnd ({ highWatermark, lastStableOffset }: Part): number {
     return this.#committedOnly ? lastStableOffset : highWatermark
   }
 
@@ -312,7 +312,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     if (this.#enough()) {
       this.#stopWatching()
       this.#read()
-    } else if (this.#shownEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
+    } else if (this.#readableEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
       this.#watch(i)
     }
     // Otherwise the partition had no capacity for another watcher and replied at once. Watching again would spin until

@@ -43,19 +43,19 @@ const tubeBytesMax = 200
 const uint32Max = 2 ** 32 - 1
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
 const outcomes: ReadonlyArray<FinishJob['to'] | undefined> = ['deleted', 'ready', 'buried']
-const goesOn = 3
+const toExtend = 3
 
 export function handleJobPut (
   exchange: Exchange,
   { jobs }: RequestOf<typeof jobPut>,
   context: RequestContext
 ): boolean {
-  const isSound = jobs.length <= jobsMax &&
+  const isValid = jobs.length <= jobsMax &&
     jobs.every(({ tube, priority, delayMs, ttrMs, ownId }) =>
       isTube(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 && priority <= uint32Max &&
       delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax
     )
-  if (!isSound) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const body: ActorRequest = {
     kind: 'put-jobs',
     jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) }))
@@ -90,11 +90,11 @@ export function handleJobFinish (
   { jobs }: RequestOf<typeof jobFinish>,
   context: RequestContext
 ): boolean {
-  const isSound = jobs.length <= jobsMax &&
+  const isValid = jobs.length <= jobsMax &&
     jobs.every(({ to, delayMs, priority }) =>
-      (to === goesOn || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max
+      (to === toExtend || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max
     )
-  if (!isSound) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const target = leaderOf(context)
   // If the topic does not exist, neither does the job, so the topic is not created here.
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -103,7 +103,7 @@ export function handleJobFinish (
     context,
     jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
       target,
-      body: to === goesOn
+      body: to === toExtend
         ? { kind: 'extend-job', id, token }
         : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
     })),
@@ -138,7 +138,7 @@ export function handleJobFind (
     withBody
   }, ({ errorCode, jobs }) => ({
     errorCode,
-    jobs: jobs.map(job => ({ ...owned(job), state: states.indexOf(job.state) }))
+    jobs: jobs.map(job => ({ ...withCopiedBody(job), state: states.indexOf(job.state) }))
   }))
 }
 
@@ -183,7 +183,7 @@ function askLeader<R extends Reply> (
       target,
       body,
       deadlineMs,
-      errorCode => ({ errorCode: isRepeatable(body) ? errorCode : unknown(errorCode) }),
+      errorCode => ({ errorCode: isRepeatable(body) ? errorCode : unknownOutcomeCode(errorCode) }),
       succeeded
     )
   }
@@ -194,7 +194,7 @@ function askLeader<R extends Reply> (
  * Maps the error of a request that the leader may have applied before it stopped. Clients would take
  * NOT_LEADER_OR_FOLLOWER for a rejection and retry.
  */
-const unknown = (errorCode: number): number =>
+const unknownOutcomeCode = (errorCode: number): number =>
   errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
 
 /**
@@ -240,4 +240,7 @@ function reject (exchange: Exchange, errorCode: ErrorCode): true {
 const isTube = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= tubeBytesMax
 
 /** Copies a job's body, because the body is borrowed and the response is sent later. */
-const owned = <Job extends { readonly body: Uint8Array }>(job: Job): Job => ({ ...job, body: job.body.slice() })
+const withCopiedBody = <Job extends { readonly body: Uint8Array }>(job: Job): Job => ({
+  ...job,
+  body: job.body.slice()
+})
