@@ -1,4 +1,4 @@
-/** What clients that read committed messages only are told of a log with transactions, and what others are. */
+/** Reads of a log with transactions, at the isolation levels read_committed and read_uncommitted. */
 import { join } from 'node:path'
 import t from 'tap'
 import { isControl } from '../../src/record/record-batch.ts'

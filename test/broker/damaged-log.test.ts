@@ -1,4 +1,6 @@
-/** What becomes of a partition whose log is damaged: given up where others vote in its group, by what the log itself knew last. And of one that may lack something. */
+/**
+ * Damaged logs, which are discarded if their last known configuration has other voters, and logs that may lack entries.
+ */
 import t, { type Test } from 'tap'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
 import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'

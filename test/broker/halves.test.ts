@@ -1,4 +1,4 @@
-/** Half messages at the protocol's level, in a broker that runs: who gets what when, and what a decision is worth. */
+/** Half messages at the protocol level, in a running broker: delivery, checks and decisions. */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../src/base/domain/pending-status.ts'

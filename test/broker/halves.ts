@@ -1,4 +1,4 @@
-/** Short words for what tests do with half messages at the protocol's level. */
+/** Helpers for tests of half messages at the protocol level. */
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { halfCheck } from '../../src/protocol/apis/half-check.ts'
 import { halfCommit } from '../../src/protocol/apis/half-commit.ts'

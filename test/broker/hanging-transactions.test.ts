@@ -1,4 +1,4 @@
-/** What `kafka-transactions.sh abort` asks for, in a broker whose coordinators have lost what they knew. */
+/** The requests of `kafka-transactions.sh abort`, in a broker whose coordinators have lost their state. */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,4 @@
-/** What clients are told of a log whose end only brokers read. Delayed messages are such batches until they are due. */
+/** How clients see a log that ends in hidden batches, such as delayed messages that are not due yet. */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { ControlType } from '../../src/record/control-types.ts'

@@ -1,4 +1,4 @@
-/** The port for clients of beanstalkd: who has one, and what happens when it is taken. */
+/** The beanstalkd port: which brokers open it, and how they handle a port that is taken. */
 import { once } from 'node:events'
 import net from 'node:net'
 import t from 'tap'

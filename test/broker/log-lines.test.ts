@@ -1,4 +1,4 @@
-/** What a broker writes into its log over its life. */
+/** The log lines of a broker from its start to its stop. */
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'

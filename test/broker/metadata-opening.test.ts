@@ -1,4 +1,4 @@
-/** What a broker knows when it opens its metadata log: by its snapshots and what follows them, or that they are damaged. */
+/** Opening the metadata log: the state from its snapshots and later entries, and the detection of damage. */
 import { join } from 'node:path'
 import t from 'tap'
 import { Metadata } from '../../src/actors/controller/metadata/metadata.ts'

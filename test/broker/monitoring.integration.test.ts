@@ -1,4 +1,4 @@
-/** What a broker says of itself over HTTP. */
+/** The broker's HTTP monitoring pages. */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'

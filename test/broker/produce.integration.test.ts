@@ -1,4 +1,4 @@
-/** Produce at the protocol's level: acknowledgements, sequences, refusals, many partitions at once. */
+/** Produce at the protocol level: acknowledgements, sequences, rejections, many partitions at once. */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { startBroker } from '../../src/broker/broker.ts'

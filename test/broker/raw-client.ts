@@ -1,6 +1,6 @@
 /**
- * A client that does nothing by itself: one socket, requests written and answers read as the protocol's own definitions
- * say. Several requests may be under way; an answer out of turn is an error.
+ * A minimal client on one socket, which encodes requests and decodes responses with the protocol's own definitions.
+ * Several requests may be in flight; a response out of order is an error.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -1,4 +1,4 @@
-/** What clients must not ask of a consumer group, over a socket: each gets the protocol's error, and the group stays as it was. */
+/** Invalid group requests over a socket: each gets the protocol's error, and the group is unchanged. */
 import t, { type Test } from 'tap'
 import { ErrorCode, errorName } from '../../src/base/domain/error-code.ts'
 import { describeGroups } from '../../src/protocol/apis/describe-groups.ts'

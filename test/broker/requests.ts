@@ -1,4 +1,4 @@
-/** Short words for what most tests at the protocol's level do. */
+/** Helpers for the common requests of tests at the protocol level. */
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'

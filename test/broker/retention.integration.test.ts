@@ -1,4 +1,4 @@
-/** Retention at the protocol's level: what is deleted, and what clients are told. Slow: the broker looks every half minute. */
+/** Retention at the protocol level. Slow, because the broker checks retention every half minute. */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

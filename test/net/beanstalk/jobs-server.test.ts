@@ -1,4 +1,6 @@
-/** What scripts for a real beanstalkd cannot show: leaders that fail, memory that ends, clients that send without end or hardly anything. */
+/**
+ * Cases that scripts for a real beanstalkd cannot cover: failing leaders, exhausted memory, flooding and slow clients.
+ */
 import { once } from 'node:events'
 import net from 'node:net'
 import t, { type Test } from 'tap'

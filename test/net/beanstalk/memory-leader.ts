@@ -1,4 +1,4 @@
-/** A leader of the jobs as src/actors/jobs/messages.ts says, in memory: plain and slow, for tests of what stands in front of it. */
+/** A simple in-memory job queue leader that follows src/actors/jobs/messages.ts, for tests of the beanstalkd server. */
 import type {
   ClaimedJob,
   ClaimJobs,

@@ -1,6 +1,6 @@
 /**
- * The same scripts go to a real beanstalkd and to ours. What the real one answers stands in transcripts/, so that the test needs none;
- * `node test/net/beanstalk/protocol.test.ts --rewrite` asks it again.
+ * The same scripts run against a real beanstalkd and against RingMQ. The real responses are recorded in transcripts/,
+ * so the test needs no beanstalkd; `node test/net/beanstalk/protocol.test.ts --rewrite` records them again.
  */
 import t from 'tap'
 import { startBeanstalkd, startServer } from './kit.ts'

@@ -1,4 +1,4 @@
-/** What clients say to a new server, see play.ts. */
+/** The command scripts, each for a fresh server; see play.ts. */
 export const scripts: Readonly<Record<string, string>> = {
   'a job from its put to its delete': `
     a put 1 0 60 5~hello

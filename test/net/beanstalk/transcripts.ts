@@ -1,4 +1,4 @@
-/** What a real beanstalkd has answered to the scripts. */
+/** The recorded responses of a real beanstalkd to the scripts. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 

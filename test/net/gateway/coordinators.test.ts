@@ -1,4 +1,4 @@
-/** Which broker and which actor run a group that lives in the log: what clients are told, and who is asked. */
+/** Finding the broker and the actor that coordinate a group stored in the log. */
 import t, { type Test } from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'

@@ -1,4 +1,6 @@
-/** The network actor under crashes, moves, full memory and clients that leave: no answer is lost, doubled or another's. */
+/**
+ * The network actor under crashes, moves, full memory and disconnects: no response is lost, duplicated or misrouted.
+ */
 import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'

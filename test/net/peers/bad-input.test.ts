@@ -1,4 +1,4 @@
-/** What strangers and broken peers send: refused with an answer where there can be one, counted, logged, and nobody else notices. */
+/** Invalid input on the peer port is rejected with a response if possible, counted and logged, and affects no peer. */
 import { once } from 'node:events'
 import t from 'tap'
 import type { RaftGroupKey, MemberId, Term } from '../../../src/base/domain/ids.ts'

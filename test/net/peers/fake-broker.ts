@@ -1,4 +1,4 @@
-/** Somebody who listens as a broker would, and welcomes, reads and answers as a test says. */
+/** A fake broker that listens, and welcomes, reads and responds as the test directs. */
 import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'

@@ -1,4 +1,4 @@
-/** Questions to partitions on other brokers, in virtual time, over a network that does what the test says. */
+/** Requests to partitions on other brokers, in virtual time, over a network that the test controls. */
 import t, { type Test } from 'tap'
 import type { ClaimJobs, FinishJob, JobsClaimed, PutJobs } from '../../../src/actors/jobs/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'

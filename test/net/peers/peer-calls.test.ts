@@ -1,4 +1,4 @@
-/** Brokers without a cluster: who are you, and may I join. */
+/** The discover and join calls of brokers without a cluster. */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../src/base/logging/logger.ts'
 import { metrics, peerRejectionReasons } from '../../../src/base/metrics/metrics.ts'

@@ -1,4 +1,4 @@
-/** Somebody who talks to a broker's raft port byte by byte, well or badly. */
+/** A client that sends raw bytes, valid or not, to a broker's Raft port. */
 import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'

@@ -1,4 +1,4 @@
-/** How much the two ends of questions between brokers remember, without a network. */
+/** The memory bounds at both ends of requests between brokers, without a network. */
 import t from 'tap'
 import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/domain/ids.ts'

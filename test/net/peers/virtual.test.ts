@@ -1,4 +1,4 @@
-/** Links in virtual time, over a network that does what the test says: who is up, and what happens after silence. */
+/** Liveness and reconnects of peer links, in virtual time, over a network that the test controls. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'

@@ -1,4 +1,4 @@
-/** Requests that the controller answers: what it is asked, what clients are told, and what when it says nothing. */
+/** Requests that go to the controller: the forwarded messages, the responses, and the errors when no reply comes. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'

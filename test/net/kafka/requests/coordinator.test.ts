@@ -1,4 +1,4 @@
-/** Which broker runs the groups, and what the others say. */
+/** Which broker coordinates the groups, and how the other brokers respond. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'

@@ -1,4 +1,4 @@
-/** Requests about delayed messages: what partitions are asked, and what clients hear of it. */
+/** The delayed message APIs: the requests to partitions and the responses to clients. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { DelayProblem, delayErrorCode, delayProblemText } from '../../../../src/base/domain/delay-problem.ts'

@@ -1,4 +1,4 @@
-/** What a fetch costs while it waits: as much as there are partitions, not more. */
+/** The cost of a waiting fetch is linear in its partitions. */
 import t from 'tap'
 import { until } from '../../../until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'

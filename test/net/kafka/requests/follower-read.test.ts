@@ -1,4 +1,4 @@
-/** Fetches of clients that say where they stand, and of clients that say what they have. */
+/** Fetches that name a rack, and fetches that name their last fetched epoch. */
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'

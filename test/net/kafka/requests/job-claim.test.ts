@@ -1,4 +1,4 @@
-/** What the leader of the jobs is told of a client whose connection ends while it waits. */
+/** The messages to the job queue's leader when a waiting client disconnects. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'

@@ -1,4 +1,4 @@
-/** Requests for partitions that are led elsewhere: refused, with the leader's name for clients that can read it. */
+/** Requests for partitions that are led elsewhere are rejected, with a leader hint for clients that can parse one. */
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'

@@ -1,4 +1,4 @@
-/** What clients are told of brokers, leaders and replicas, from the image that the controller gives. */
+/** The brokers, leaders and replicas that clients get from the controller's metadata image. */
 import t from 'tap'
 import type { RawClient } from '../../../broker/raw-client.ts'
 import type { Message } from '../../../../src/base/effect.ts'

@@ -1,4 +1,4 @@
-/** What a partition is told of the transaction that a batch belongs to, and what old producers are told of its end. */
+/** Transactional Produce: the transaction passed to the partition, and the errors that older producers get. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'

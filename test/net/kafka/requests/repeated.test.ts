@@ -1,4 +1,4 @@
-/** A request that names the same thing again and again gets one answer for it: what it costs is bounded by what there is. */
+/** A request that repeats an item gets one result for it, so its cost is bounded by the items that exist. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'

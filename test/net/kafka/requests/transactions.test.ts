@@ -1,4 +1,4 @@
-/** What producers are told about their transactions, in every version of the requests. */
+/** The responses of the transaction APIs in every version. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
