@@ -22,13 +22,13 @@ interface Topic {
 const topics: Readonly<Record<string, Topic>> = {
   client: {
     title: 'Client',
-    about: 'The client of a cluster, its options and its errors. [sdk.md](../../guides/sdk.md) is the guide.',
+    about: 'The client, its options and its errors. See the [SDK guide](../../guides/sdk.md).',
     types: ['RingMQ', 'RingMQOptions', 'RingMQError', 'CallOptions', 'Duration', 'Moment']
   },
   producers: {
     title: 'Producers',
-    about:
-      'They send messages: at once, in order, [later](../../guides/delayed-messages.md), or with a [transaction](../../guides/transactions.md) here or [elsewhere](../../guides/half-messages.md).',
+    about: 'Producers send messages immediately, in order, with a [delay](../../guides/delayed-messages.md), ' +
+      'in a [transaction](../../guides/transactions.md), or as [half messages](../../guides/half-messages.md).',
     types: [
       'Producer',
       'ProducerOptions',
@@ -42,8 +42,8 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   consumers: {
     title: 'Consumers',
-    about:
-      'They read messages, as members of a group or, as a reader, alone. [sdk.md](../../guides/sdk.md#consumers) is the guide, and [retries.md](../../guides/retries.md) the one for messages that fail.',
+    about: 'Consumers read messages as members of a group, and readers read without one. ' +
+      'See the guides to [consumers](../../guides/sdk.md#consumers) and [retries](../../guides/retries.md).',
     types: [
       'Consumer',
       'ConsumerOptions',
@@ -62,24 +62,24 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   admin: {
     title: 'Topics and groups',
-    about: 'They are made, changed and shown by `client.admin()`.',
+    about: '`client.admin()` manages topics and consumer groups.',
     types: ['Admin']
   },
   diagnostics: {
     title: 'Diagnostics',
-    about:
-      'The events that the SDK publishes with `node:diagnostics_channel`. [tracing.md](../../guides/tracing.md#diagnostics-channels) is the guide.',
+    about: 'The events that the SDK publishes with `node:diagnostics_channel`. ' +
+      'See the [tracing guide](../../guides/tracing.md#diagnostics-channels).',
     types: ['SendEvent', 'ProcessEvent', 'CommitEvent', 'FailureEvent', 'ConnectionEvent', 'RequestRetryEvent']
   },
   broker: {
     title: 'Embedded broker',
-    about: 'A real broker inside a program or a test.',
+    about: 'A complete broker that runs inside a program or a test.',
     types: ['startBroker', 'BrokerOptions', 'BrokerHooks', 'Broker', 'ConfigError']
   },
   jobs: {
     title: 'Job library',
-    about:
-      "A job queue inside a program: `import { JobQueue } from 'ringmq/jobs'`. [job-library.md](../../guides/job-library.md) is the guide.",
+    about: "A job queue inside a program: `import { JobQueue } from 'ringmq/jobs'`. " +
+      'See the [job library guide](../../guides/job-library.md).',
     types: [
       'JobQueue',
       'JobQueueOptions',
@@ -94,7 +94,7 @@ const topics: Readonly<Record<string, Topic>> = {
   }
 }
 
-const note = '<!-- npm run docs:reference writes this page from the comments in src -->'
+const note = '<!-- Generated from the comments in src by npm run docs:reference. Do not edit. -->'
 
 /** Returns the types that public signatures mention, but that no module exports. */
 export function unexportedTypes (): string[] {
@@ -126,7 +126,7 @@ export function referencePages (): Map<string, string> {
       ...doc.text === '' ? [name] : [],
       ...calls.filter(call => call.doc.text === '' && call.title.startsWith(`${name}.`)).map(({ title }) => title)
     ])
-    if (bare.length > 0) throw new Error(`${bare.join(', ')}: there is no comment that says what it does`)
+    if (bare.length > 0) throw new Error(`${bare.join(', ')}: missing a doc comment`)
     const pages = Object.entries(topics).map(([page, { title, about }]): [string, string] => {
       const link: Link = name =>
         placed.has(name)
@@ -160,9 +160,9 @@ function place (types: PublicTypes): Placed {
 function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[]>): string {
   const names = [...placed.keys()].sort((a, b) => a.toLowerCase() < b.toLowerCase() ? -1 : 1)
   return [
-    '# Reference of the SDK',
+    '# SDK reference',
     note,
-    'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../../guides/sdk.md).',
+    'Every class, function, option and type that the package exports. Start with the [SDK guide](../../guides/sdk.md).',
     [
       '| page | content |',
       '|---|---|',

@@ -14,7 +14,7 @@ export function typeSection (
     ...details(doc),
     ...declaration === undefined ? [] : [code(declaration), ...typeLinks(declaration, link, name)],
     ...properties.length === 0 ? [] : [table(properties, link)],
-    ...interfaces.map(each => `Its methods are those of [${each}](${link(each)}).`),
+    ...interfaces.map(each => `It implements [${each}](${link(each)}), which documents its methods.`),
     ...isDisposable ? ['`await using` closes it at the end of the block.'] : [],
     ...calls.flatMap(call => callSection(call, link, name))
   ].filter(text => text !== '').join('\n\n')
