@@ -31,7 +31,7 @@ export class Admission {
     if (this.#bytes + bytes + callBytes > waitingBytesMax && this.#calls > 0) {
       throw new RingMQError(
         'TOO_MANY_WAITING',
-        `too many calls wait for an answer (${this.#calls}, with ${this.#bytes} bytes): await some of them first`,
+        `too many calls are in flight (${this.#calls}, with ${this.#bytes} bytes): await some of them first`,
         { canRetry: true }
       )
     }

@@ -130,7 +130,7 @@ export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) {
     return topicProblem(topic) ??
-      invalidArgument('value', value, 'text, a Uint8Array or null; JSON.stringify makes text of an object')
+      invalidArgument('value', value, 'text, a Uint8Array or null; use JSON.stringify to send an object')
   }
   if (key !== undefined && key !== null && !isBytes(key)) return invalidArgument('key', key, 'text or a Uint8Array')
   return topicProblem(topic) ?? (headers === undefined ? undefined : headersProblem(headers))

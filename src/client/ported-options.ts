@@ -23,7 +23,7 @@ export const portedToClient: Ported = {
     asyncIO: asynchronous,
     batchSize: 'a producer has batchBytes',
     batchTimeout: 'a producer has linger',
-    maxPendingBatch: 'a producer limits by itself what waits'
+    maxPendingBatch: 'the client limits buffered messages automatically'
   }
 }
 

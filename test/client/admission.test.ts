@@ -8,7 +8,7 @@ t.test('what waits is bounded, but one call may always be made', async t => {
   t.throws(() => admission.enter(0), {
     code: 'TOO_MANY_WAITING',
     canRetry: true,
-    message: /^too many calls wait for an answer \(1, with \d+ bytes\): await some of them first$/
+    message: /^too many calls are in flight \(1, with \d+ bytes\): await some of them first$/
   })
   admission.leave(3 * half)
   admission.enter(half)

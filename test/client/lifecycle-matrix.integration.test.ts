@@ -191,7 +191,7 @@ t.test('waits', async t => {
     const second = scene.start(scene.connect(), options)
     await finishAll(scene)
     await until(
-      () => scene.errors.some(({ message }) => /has gone on without this consumer/.test(message)),
+      () => scene.errors.some(({ message }) => /has rebalanced without this consumer/.test(message)),
       'it is reported'
     )
     await Promise.all([first.close(), second.close(), first.ended, second.ended])

@@ -55,7 +55,7 @@ t.test('a TTR that was probably meant in seconds gets one warning', async t => {
 t.test('a session timeout that the brokers refuse is named with the usual range', async t => {
   const { client } = await openNumbers(t)
   const running = client.consumer({ ...group, sessionTimeout: 30, retries: 0 }).forEach(() => {})
-  await t.rejects(running, { code: 'INVALID_SESSION_TIMEOUT', message: /refuse 30 ms.*'6s' to '30m'/ })
+  await t.rejects(running, { code: 'INVALID_SESSION_TIMEOUT', message: /reject 30 ms.*'6s' to '30m'/ })
 })
 
 t.test('sizes can be text', async t => {

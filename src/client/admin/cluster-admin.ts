@@ -182,7 +182,7 @@ function reject (topics: Results, allowed: ReadonlySet<number>): void {
   for (const { name, partitions } of topics) {
     for (const { index, errorCode, errorMessage } of partitions) {
       if (errorCode !== ErrorCode.NONE && !allowed.has(errorCode)) {
-        throw new BrokerError(errorCode, `${name}/${index}: ${errorMessage ?? 'refused'}`)
+        throw new BrokerError(errorCode, `${name}/${index}: ${errorMessage ?? 'rejected'}`)
       }
     }
   }

@@ -239,7 +239,7 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
 
 /** Returns the result of a request for a single item. */
 function only<T> (responses: readonly T[]): T {
-  if (responses.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
+  if (responses.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the response is empty')
   return responses[0]!
 }
 

@@ -217,11 +217,11 @@ export class Connection {
       const bytes = this.#joined()
       const waiting = this.#waiting.shift()
       try {
-        if (waiting === undefined) throw new Error('an answer that nobody asked for')
+        if (waiting === undefined) throw new Error('received a response with no request in flight')
         const { correlationId, response } = waiting.read(
           new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
         )
-        if (correlationId !== waiting.correlationId) throw new Error('an answer to another request')
+        if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
         waiting.resolve(response)
       } catch (error) {
         this.#break('GARBLED', error)

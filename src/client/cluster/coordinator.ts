@@ -17,7 +17,7 @@ export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTyp
   const [found] =
     (await (await cluster.any()).request(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
       .coordinators
-  if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
+  if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the response is empty')
   if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
     const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
     throw new BrokerError(found.errorCode, `the ${keyNames[kind]} ${shown(key)} has no coordinator${reason}`)

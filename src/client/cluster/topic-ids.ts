@@ -52,7 +52,7 @@ export async function deletedTopics (
   if (disputed !== undefined) {
     throw new BrokerError(
       ErrorCode.UNKNOWN_TOPIC_ID,
-      `the brokers do not agree yet whether topic ${disputed} was deleted or made anew`,
+      `the brokers do not agree yet whether topic ${disputed} was deleted or recreated`,
       true
     )
   }
@@ -67,9 +67,9 @@ export class InputDeletedError extends RingMQError {
   constructor (topic: string, isReplaced: boolean) {
     super(
       isReplaced ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION',
-      `the transaction was aborted, as topic ${topic} was deleted${
-        isReplaced ? ' and made anew' : ''
-      } during the work on its messages`,
+      `the transaction was aborted because topic ${topic} was deleted${
+        isReplaced ? ' and recreated' : ''
+      } while its messages were being processed`,
       { canRetry: true }
     )
   }

@@ -119,7 +119,7 @@ export async function fetchTopics (
       if ((abortedTransactions?.length ?? 0) > 0) {
         throw new BrokerError(
           ErrorCode.UNSUPPORTED_VERSION,
-          'this is not RingMQ, which leaves out what was aborted: messages that were not committed would be shown'
+          'the broker is not RingMQ: its fetch response includes aborted messages, which this client cannot filter'
         )
       }
       return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none }

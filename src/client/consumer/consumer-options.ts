@@ -130,7 +130,9 @@ export function loopOptions (
     onRevoked
   } = options
   const warn = (error: unknown): void => {
-    const text = error instanceof UncommittedError ? `: ${error.message}` : ` goes on after a failure: ${String(error)}`
+    const text = error instanceof UncommittedError
+      ? `: ${error.message}`
+      : ` continues after a failure: ${String(error)}`
     process.emitWarning(`group ${group}${text}`, 'RingMQWarning')
   }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options

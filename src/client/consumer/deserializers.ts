@@ -42,7 +42,7 @@ export class Deserializer<Key, Value> {
     const problem = optionsProblem(deserializers, names)
     if (problem !== undefined) throw problem
     if (names.some(name => types.isAsyncFunction(deserializers[name]))) {
-      throw new RingMQError('INVALID_ARGUMENT', 'deserializers cannot be async: do what has to wait in the handler')
+      throw new RingMQError('INVALID_ARGUMENT', 'deserializers cannot be async: do asynchronous work in the handler')
     }
     const { key = asItIs, value = asItIs } = deserializers
     this.#isNeeded = key !== asItIs || value !== asItIs

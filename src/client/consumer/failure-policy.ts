@@ -37,7 +37,7 @@ export class PassingFailure {
 /** The final commit of a stopping consumer failed because the brokers were unreachable. */
 export class UncommittedError extends RingMQError {
   constructor (cause: RingMQError) {
-    const message = `its finished work was not committed, and those messages will come again (${cause.message})`
+    const message = `its finished work was not committed, and those messages will be redelivered (${cause.message})`
     super(cause.code, `the consumer has stopped, but ${message}`, { canRetry: cause.canRetry, cause })
   }
 }

@@ -118,7 +118,7 @@ export abstract class GroupConsumer {
         return assignment
       }
     }
-    throw new RingMQError('NOT_ASSIGNED', `partition ${partition} of ${topic} does not belong to this consumer now`)
+    throw new RingMQError('NOT_ASSIGNED', `partition ${partition} of ${topic} is not assigned to this consumer`)
   }
 
   #setPaused (isPaused: boolean, topic: string | undefined, partition: number | undefined): void {

@@ -186,7 +186,7 @@ export class GroupMember {
     if (joined.memberId !== '') this.#memberId = joined.memberId
     if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
       const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"
-      throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers refuse ${sessionTimeoutMs} ms; ${allowed}`)
+      throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers reject ${sessionTimeoutMs} ms; ${allowed}`)
     }
     check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId

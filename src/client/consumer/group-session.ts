@@ -78,8 +78,10 @@ export class GroupSession {
     onError(
       new RingMQError(
         rejection.code,
-        `group ${this.#name.group} has gone on without this consumer, and its uncommitted messages come again; ` +
-          `possible causes: a blocked event loop or a network failure for longer than the sessionTimeout (${sessionMs} ms), ` +
+        `group ${this.#name.group} has rebalanced without this consumer, ` +
+          'and its uncommitted messages will be redelivered; ' +
+          'possible causes: a blocked event loop or a network failure ' +
+          `for longer than the sessionTimeout (${sessionMs} ms), ` +
           `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`,
         { canRetry: true, cause: rejection }
       )

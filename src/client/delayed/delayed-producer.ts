@@ -250,11 +250,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ??
       (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
       ('ownId' in message
-        ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options behind the delay')
+        ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
         : undefined)
     if (problem !== undefined) return Promise.reject(problem)
     if (ownId !== undefined && namedPartition(message, 'key') !== undefined) {
-      warnOnce('the partition of a delayed message with an ownId has no effect: the own id chooses the partition')
+      warnOnce('the partition of a delayed message with an ownId has no effect: the ownId chooses the partition')
     }
     const delay = { header, value, ownId }
     const { loaded } = this.#parts
@@ -274,7 +274,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
         invalidArgument(
           'id',
           name,
-          'the id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: { topic, ownId }'
+          'the id of a delayed message, such as 4f1c22ab-0-17; an ownId needs its topic: { topic, ownId }'
         )
       )
     }

@@ -3,7 +3,7 @@ import { RingMQError } from './error.ts'
 
 /** On the beanstalkd port a broker waits for the end of a line, so it never responds to a Kafka request. */
 const defaultJobsPort = ':11300'
-const jobsPortAdvice = "clients of beanstalkd use this port; name that for Kafka's clients, by default 9092"
+const jobsPortAdvice = 'clients of beanstalkd use this port; connect to the Kafka port instead, by default 9092'
 
 /** Returns a hint for a timeout if one of these addresses (`HOST:PORT`) has the default beanstalkd port. */
 export function silentPortAdvice (addresses: readonly string[]): string | undefined {

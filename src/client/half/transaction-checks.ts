@@ -184,7 +184,7 @@ export class TransactionChecks {
     if (onError != null) guarded(onError)(error)
     else {
       process.emitWarning(
-        `the half messages of group ${group} cannot be checked, which is tried again: ${text}`,
+        `the half messages of group ${group} cannot be checked (will retry): ${text}`,
         'RingMQWarning'
       )
     }

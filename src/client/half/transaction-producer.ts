@@ -157,7 +157,7 @@ export class TransactionProducer {
       throw invalidArgument(
         'topic',
         message.topic,
-        `the topics of this producer (${topics.join(', ')}): it answers the checks of no others`
+        `the topics of this producer (${topics.join(', ')}): it serves checks only for these`
       )
     }
     const name = `${group}/${transactionId}`
@@ -246,8 +246,8 @@ async function decide (parts: TransactionParts, messageId: string, decision: Dec
   throw new RingMQError(
     'DECIDED_OTHERWISE',
     decision === 'commit'
-      ? `message ${messageId} was rolled back before its transaction was committed: by the answer to a check, or by an operator`
-      : `message ${messageId} was sent before its transaction was rolled back: by the answer to a check, or by an operator`
+      ? `message ${messageId} was rolled back before its transaction was committed, by a check or an operator`
+      : `message ${messageId} was sent before its transaction was rolled back, by a check or an operator`
   )
 }
 

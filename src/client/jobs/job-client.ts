@@ -92,7 +92,7 @@ const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.THROTTLING_QUOTA_EXCEEDED,
   ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
-const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have had its effect'
+const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
 
 type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
 

@@ -112,7 +112,7 @@ export class JobLeader {
     for (const { node, isSlow, fail } of this.#watched) {
       if (!isSlow || node === leader) continue
       fail(
-        new BrokerError(ErrorCode.REQUEST_TIMED_OUT, `no response came, and broker ${leader} leads the job queue now`)
+        new BrokerError(ErrorCode.REQUEST_TIMED_OUT, `the request timed out; broker ${leader} now leads the job queue`)
       )
     }
   }

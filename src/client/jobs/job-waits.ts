@@ -32,7 +32,7 @@ export class JobWaits {
    */
   async with<T> (run: (connect: (node: number) => Promise<Connection>) => Promise<T>): Promise<T> {
     if (this.#used >= waitsMax) {
-      throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
+      throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests are already waiting for jobs`, { canRetry: true })
     }
     this.#used++
     let line: Line | undefined

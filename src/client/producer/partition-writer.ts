@@ -337,7 +337,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const { topic, partition } = this.#options
     return new RingMQError(
       'OUTCOME_UNKNOWN',
-      `partition ${partition} of topic ${topic} did not confirm the message: it may be stored or not`,
+      `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored`,
       { cause }
     )
   }

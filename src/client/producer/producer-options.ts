@@ -98,8 +98,8 @@ const optionNames = [
 ] as const satisfies ReadonlyArray<keyof ProducerOptions>
 const idBytesMax = 1024
 const defaultTransactionMs = 60_000
-const allowedTimeout =
-  "milliseconds, or a text such as '500ms', '90s' or '15m'; from 1 ms to the brokers' limit, which is 15 minutes by default"
+const allowedTimeout = "milliseconds, or a text such as '500ms', '90s' or '15m'; " +
+  "from 1 ms to the brokers' limit, which is 15 minutes by default"
 const timerMsMax = 2 ** 31 - 1
 const lingerMsMax = 60_000
 /** Larger batches are not faster. */
@@ -138,7 +138,7 @@ export function transactionMsOf ({ transactionalId, timeout = defaultTransaction
     throw invalidArgument(
       'transactionalId',
       transactionalId,
-      `a text of 1 to ${idBytesMax} bytes that is the same after a restart, and no other running producer's`
+      `a text of 1 to ${idBytesMax} bytes that is stable across restarts and unique among running producers`
     )
   }
   const ms = durationMs(timeout)

@@ -285,7 +285,7 @@ export class PartitionFetcher {
     const isReplaced = topicIds === undefined
       ? known !== undefined && known.id !== topic.id
       : topicIds.get(topic.name) !== idOf(topic)
-    if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and made anew`)
+    if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and recreated`)
     this.#topics.set(topic.name, topic)
   }
 
@@ -416,7 +416,7 @@ export class PartitionFetcher {
   #reportDamage ({ topic, partition }: Source, { first, last, reason }: DamagedBatch): never {
     const error = new BrokerError(
       ErrorCode.CORRUPT_MESSAGE,
-      `partition ${partition} of ${topic} holds at offsets ${first} to ${last} what cannot be read: ${reason}`,
+      `partition ${partition} of ${topic} has a corrupt batch at offsets ${first} to ${last}: ${reason}`,
       false
     )
     this.fail(error)
@@ -449,7 +449,7 @@ export class PartitionFetcher {
 export const offsetGone = ({ topic, partition }: AssignedPartition, offset: number): BrokerError =>
   new BrokerError(
     ErrorCode.OFFSET_OUT_OF_RANGE,
-    `partition ${partition} of ${topic} does not have offset ${offset}, or not any more`,
+    `offset ${offset} is out of range in partition ${partition} of ${topic}`,
     false
   )
 

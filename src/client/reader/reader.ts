@@ -90,7 +90,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     for (const partition of partitions ?? []) requireWhole('partitions', partition, 0)
     requireIsolation(isolation)
     const warn = (error: unknown): void =>
-      process.emitWarning(`the reader of ${topic} goes on after a failure: ${String(error)}`, 'RingMQWarning')
+      process.emitWarning(`the reader of ${topic} continues after a failure: ${String(error)}`, 'RingMQWarning')
     const { onError = warn } = options
     if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
     this.#options = {

@@ -200,7 +200,11 @@ export class TopicReading {
   #named (partition: number | undefined): number[] {
     if (partition === undefined) return [...this.#offsets.keys()]
     if (!this.#offsets.has(partition)) {
-      throw invalidArgument('partition', partition, `one that is read: ${[...this.#offsets.keys()].join(', ')}`)
+      throw invalidArgument(
+        'partition',
+        partition,
+        `one that this reader reads: ${[...this.#offsets.keys()].join(', ')}`
+      )
     }
     return [partition]
   }

@@ -76,7 +76,7 @@ async function writerOf (
   } catch (error) {
     if (!(error instanceof RingMQError) || error.code !== 'UNSUPPORTED_VERSION') throw error
     tell(
-      new RingMQError(error.code, `a message that fails may be tried again twice: ${error.message}`, { cause: error })
+      new RingMQError(error.code, `retries of a failed message may be duplicated: ${error.message}`, { cause: error })
     )
     return new ProducerWriter(router, admission, failureSettings, true)
   }

@@ -167,7 +167,7 @@ function explicitChoice (choice: DeadLetterChoice): Choice {
   ) return () => true
   const isChosen = choiceOf(choice as DeadLetterFilter)
   if (Object.values(choice).every(value => value === undefined)) {
-    throw invalidArgument('choice', choice, 'one that says which letters: { ids }, { key }, { error } or { all: true }')
+    throw invalidArgument('choice', choice, 'a selection of letters: { ids }, { key }, { error } or { all: true }')
   }
   return isChosen
 }

@@ -60,7 +60,7 @@ export class FailureHandler {
   ): RetriedMessage {
     const { topic: origin, retries } = this.#names
     if (topic !== origin && topic !== retries) {
-      throw invalidArgument('topic', topic, `${origin}, or ${retries} for one that is tried again`)
+      throw invalidArgument('topic', topic, `${origin}, or ${retries} for a retried message`)
     }
     const list = Object.entries({ ...headers, ...repeatedHeaders })
       .flatMap(([name, values]) => [values].flat().map(each => ({ key: name, value: asBuffer(each) })))

@@ -79,7 +79,7 @@ export function checkedPolicy (policy: RetryPolicy = {}): CheckedPolicy {
     throw invalidArgument(
       'topicSuffix',
       topicSuffix,
-      `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, which topics of retries end with`
+      `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, the suffix of retry topics`
     )
   }
   return {

@@ -95,13 +95,13 @@ async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Pr
   )
   if (wrong.length > 0) {
     const differences = wrong.map(setting =>
-      `${setting} is ${found.get(setting) ?? 'not set'} in place of ${wanted[setting]}`
+      `${setting} is ${found.get(setting) ?? 'not set'} instead of ${wanted[setting]}`
     )
     throw new RingMQError(
       'INVALID_CONFIG',
-      `topic ${name} exists, but is not made for these retries: ${
+      `topic ${name} exists, but is not configured for these retries: ${
         differences.join(', ')
-      }; if nobody else needs it, delete it or set this`
+      }; if nothing else uses it, delete it or correct these settings`
     )
   }
   // The original topic's size limit may have been raised since.

@@ -360,7 +360,7 @@ function heldUp (error: unknown, { next, failures }: Progress): unknown {
     error.code,
     `the failed messages of ${
       partitionName(next)
-    } cannot be stored, and the group does not go on there before they are: ${error.message}`,
+    } cannot be stored, so the partition is paused until they are: ${error.message}`,
     { canRetry: true, cause: error }
   )
 }

@@ -176,7 +176,7 @@ export class OpenTransaction implements Transaction {
       return Promise.reject(
         new RingMQError(
           'TRANSACTION_ENDED',
-          'the transaction has ended: its work must wait for everything that uses it'
+          'the transaction has ended: its callback must await everything that uses it'
         )
       )
     }
@@ -253,7 +253,7 @@ function checkedOffset (
     throw invalidArgument('partition', partition, 'the number of a partition')
   }
   if (typeof offset === 'string' || !Number.isSafeInteger(next) || next < 0) {
-    throw invalidArgument('offset', offset, 'that of the first message that is still to be read, as a number')
+    throw invalidArgument('offset', offset, 'the offset of the next message to read, as a number')
   }
   return { topic, partition, offset: next, metadata: typeof metadata === 'string' ? metadata : undefined }
 }

@@ -59,7 +59,8 @@ export class TransactionRunner {
     if (this.#working.getStore()?.isOpen === true) {
       throw new RingMQError(
         'INVALID_ARGUMENT',
-        'a transaction was begun within the work of another one of the same producer, which would wait for itself; send with the one that the work was given'
+        'a producer cannot nest transactions, because it would wait for itself; ' +
+          'send with the transaction that the callback was given'
       )
     }
     this.#admission.enter(0, isPart)
@@ -87,7 +88,7 @@ export class TransactionRunner {
       deadline.abort(
         new RingMQError(
           'TRANSACTION_TIMEOUT',
-          `the transaction was aborted, as its work took longer than ${this.#transactionMs} ms`,
+          `the transaction was aborted because it timed out after ${this.#transactionMs} ms`,
           { canRetry: true }
         )
       )

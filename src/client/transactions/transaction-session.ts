@@ -195,8 +195,8 @@ export class TransactionSession {
         'PRODUCER_FENCED',
         `another producer with the transactional id ${
           JSON.stringify(transactionalId)
-        } has started since, and this one cannot go on; ` +
-          'producers that run at the same time need an id each',
+        } has started since, and has fenced this one; ` +
+          'producers that run at the same time need different ids',
         { cause: error }
       )
       return this.#fenced
@@ -212,7 +212,8 @@ export class TransactionSession {
     if (code !== undefined && missingFeatureErrors.has(code)) {
       return new RingMQError(
         'UNSUPPORTED_VERSION',
-        'the cluster has no transactions: one of its brokers is of an earlier version or has never started, or `ringmq cluster upgrade` is still to be run',
+        'the cluster has no transactions: one of its brokers is of an earlier version or has never started, ' +
+          'or `ringmq cluster upgrade` has not been run yet',
         { cause: error }
       )
     }
@@ -327,9 +328,9 @@ export class TransactionSession {
       if (uncertainAttempts.count === 0 || isOneOf(undecidedErrors, error)) throw error
       throw new RingMQError(
         'OUTCOME_UNKNOWN',
-        `the coordinator did not answer: the transaction of ${
+        `the coordinator did not respond: the transaction of ${
           JSON.stringify(this.transactionalId)
-        } may be committed or not`,
+        } may or may not be committed`,
         { cause: error }
       )
     }
@@ -359,7 +360,7 @@ export class TransactionSession {
     const causes = code === 'INVALID_PRODUCER_ID_MAPPING'
       ? 'they had forgotten its transactional id, which was unused for too long'
       : 'possible causes: it was open for too long, an operator aborted it, ' +
-        'or one of its topics was deleted and made anew'
+        'or one of its topics was deleted and recreated'
     const message = `the brokers have aborted the transaction (${code}); ${causes}`
     return this.#fenced ?? new RingMQError('TRANSACTION_ABORTED', message, { canRetry: true, cause: failure })
   }

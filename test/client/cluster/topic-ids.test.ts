@@ -125,7 +125,7 @@ for (const version of [2, 1]) {
     await running
     await until(async () => (await valuesIn(broker.address, 'copies')).includes(fresh.at(-1)!))
     t.same(await valuesIn(broker.address, 'copies'), fresh)
-    t.match(told, [{ code: 'UNKNOWN_TOPIC_ID', message: /topic numbers was deleted and made anew/ }])
+    t.match(told, [{ code: 'UNKNOWN_TOPIC_ID', message: /topic numbers was deleted and recreated/ }])
   })
 }
 
@@ -152,7 +152,7 @@ for (const start of ['earliest', 'latest'] as const) {
     await until(async () => batches > 1 && (await valuesIn(broker.address, 'copies')).length > 0)
     t.match(told[0], {
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
-      message: 'the transaction was aborted, as topic numbers was deleted during the work on its messages'
+      message: 'the transaction was aborted because topic numbers was deleted while its messages were being processed'
     })
     await createTopic(raw, 'numbers')
     await put(raw, ['1'])

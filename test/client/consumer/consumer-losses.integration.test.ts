@@ -31,7 +31,7 @@ t.test('a group whose next message was removed goes on with the first that is le
   })
   await read(2)
   t.same(seen, ['4', '5'])
-  t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /numbers does not have offset 1/ }])
+  t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /offset 1 is out of range in partition \d+ of numbers/ }])
 })
 
 t.test('a batch that cannot be read is named, and nothing behind it is given out', async t => {
@@ -49,7 +49,7 @@ t.test('a batch that cannot be read is named, and nothing behind it is given out
     consumer.run(messages => {
       seen.push(...valuesOf(messages))
     }),
-    { code: 'CORRUPT_MESSAGE', message: /partition 0 of numbers holds at offsets 1 to 2 what cannot be read/ }
+    { code: 'CORRUPT_MESSAGE', message: /partition 0 of numbers has a corrupt batch at offsets 1 to 2/ }
   )
   await t.rejects(
     consumer.forEach(({ value }) => {

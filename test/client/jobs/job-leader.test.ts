@@ -81,7 +81,7 @@ t.test('a put whose leader was deposed is repeated only with an own id, and othe
   t.teardown(() => cluster.close())
   const client = new JobClient(cluster)
   const job = { tube: 'a', priority: 0, delayMs: 0, ttrMs: 1, body: new Uint8Array(0) }
-  await t.rejects(client.put([job]), { code: 'REQUEST_TIMED_OUT', message: /may have had its effect/ })
+  await t.rejects(client.put([job]), { code: 'REQUEST_TIMED_OUT', message: /may have taken effect/ })
   t.match(await client.put([{ ...job, uniqueId: 'x' }]), [{ id: 7 }])
   t.equal(puts, 3)
 })

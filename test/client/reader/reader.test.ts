@@ -57,7 +57,7 @@ t.test('single fetches say where the next one begins', async t => {
   t.same(await reader.fetch({ partition: 1, offset: 4 }), { messages: [], nextOffset: 4 })
   await t.rejects(reader.fetch({ partition: 1, offset: 5 }), {
     code: 'OFFSET_OUT_OF_RANGE',
-    message: 'partition 1 of numbers does not have offset 5, or not any more'
+    message: 'offset 5 is out of range in partition 1 of numbers'
   })
 })
 

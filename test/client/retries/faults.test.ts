@@ -131,7 +131,7 @@ t.test('a cluster without transactions', async t => {
   await until(async () => (await deadLettersOf(client)).length === 1)
   await stop()
   t.same(seen.toSorted(), ['a/1', 'a/2', 'a/3', 'b/1'])
-  t.match(told, [/a message that fails may be tried again twice: the cluster has no transactions/])
+  t.match(told, [/retries of a failed message may be duplicated: the cluster has no transactions/])
 })
 
 t.test('a name that would be too long', async t => {

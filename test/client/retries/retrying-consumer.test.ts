@@ -118,7 +118,7 @@ t.test('a topic of retries that takes no more holds its partition up, and no oth
   await until(() => told.length > 1 && seen.includes(`${free[0]}/3`), 'it says so')
   t.match(
     told[0],
-    /the failed messages of orders\/0 cannot be stored, and the group does not go on there before they are: .*ringmq\.pending\.max/
+    /the failed messages of orders\/0 cannot be stored, so the partition is paused until they are: .*ringmq\.pending\.max/
   )
   await order(client, [full[2]!, free[1]!])
   await until(() => seen.includes(`${free[1]}/1`), 'the other partition goes on')
@@ -228,7 +228,7 @@ t.test('a topic that belongs to somebody else is refused', async t => {
   await t.rejects(client.retryingConsumer(billing).run(() => {}), {
     code: 'INVALID_CONFIG',
     message:
-      /^topic orders\.billing\.retry exists, but .*ringmq\.retry\.of is orders\/others in place of orders\/billing;/
+      /^topic orders\.billing\.retry exists, but .*ringmq\.retry\.of is orders\/others instead of orders\/billing;/
   })
   await createTopic(raw, 'orders.mails.dlq')
   await t.rejects(client.retryingConsumer({ ...billing, group: 'mails' }).run(() => {}), {
