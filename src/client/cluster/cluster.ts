@@ -75,7 +75,7 @@ export class Cluster {
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
   /** The dedicated connections, each of which has a single user. */
-  #apart: Connection[] = []
+  #dedicated: Connection[] = []
   readonly #closed = new AbortController()
 
   constructor (options: ClusterOptions) {
@@ -145,7 +145,7 @@ export class Cluster {
   async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs): Promise<Connection> {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#openApart(address, { silenceMs: responseTimeoutMs, node: namedAs })
+    return await this.#openDedicated(address, { silenceMs: responseTimeoutMs, node: namedAs })
   }
 
   /**
@@ -161,7 +161,7 @@ export class Cluster {
     node?: number
   ): Promise<ResponseToRead<A>> {
     const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
-    const connection = await this.#openApart(address, { silenceMs: this.timeoutMs, node: namedAs })
+    const connection = await this.#openDedicated(address, { silenceMs: this.timeoutMs, node: namedAs })
     try {
       return await connection.request(api, version, request)
     } finally {
@@ -169,10 +169,10 @@ export class Cluster {
     }
   }
 
-  async #openApart (address: HostPort, options: ConnectionOptions): Promise<Connection> {
+  async #openDedicated (address: HostPort, options: ConnectionOptions): Promise<Connection> {
     this.closed.throwIfAborted()
     const connection = new Connection(address, { ...options, clientId: this.clientId })
-    this.#apart = this.#apart.filter(({ isOpen }) => isOpen).concat(connection)
+    this.#dedicated = this.#dedicated.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
   }
 
@@ -389,7 +389,7 @@ export class Cluster {
   /** Closes all connections at once. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
-    for (const connection of [...this.#connections.values(), ...this.#apart]) connection.close()
+    for (const connection of [...this.#connections.values(), ...this.#dedicated]) connection.close()
   }
 }
 

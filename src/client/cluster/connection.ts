@@ -56,8 +56,8 @@ export class Connection {
   readonly #waiting: Waiting[] = []
   #correlationId = 0
   /** The chunks of a partially received response. */
-  #pieces: Buffer[] = []
-  #pieceBytes = 0
+  #chunks: Buffer[] = []
+  #chunkBytes = 0
   #failure: Error | undefined
   /** The number of one-way requests that have not been handed to the operating system yet. */
   #unwritten = 0
@@ -83,7 +83,7 @@ export class Connection {
         this.#opened.resolve(this)
         if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: formatAddress(address) })
       })
-      .on('data', chunk => this.#take(chunk as Buffer))
+      .on('data', chunk => this.#onData(chunk as Buffer))
       .on('error', (error: NodeJS.ErrnoException) => this.#break(error.code ?? error.message, error))
       .on('close', () => this.#break('ENDED'))
     this.#checkAt(this.#silentSinceMs + this.#silenceMs)
@@ -173,7 +173,7 @@ export class Connection {
     let nextMs = this.#silentSinceMs + this.#silenceMs
     if (nextMs <= atMs) return this.#break('TIMEOUT')
     // A large response on a slow link may take longer, as long as its bytes keep coming.
-    const arriving = this.#pieceBytes > 0 ? this.#waiting[0] : undefined
+    const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
     for (const waiting of this.#waiting) {
       if (waiting === arriving) continue
       if (waiting.deadlineMs <= atMs) {
@@ -205,13 +205,13 @@ export class Connection {
     return correlationId
   }
 
-  #take (chunk: Buffer): void {
+  #onData (chunk: Buffer): void {
     this.#silentSinceMs = systemClock.monotonicMs()
-    this.#pieces.push(chunk)
-    this.#pieceBytes += chunk.length
+    this.#chunks.push(chunk)
+    this.#chunkBytes += chunk.length
     while (this.#failure === undefined) {
       const frameBytes = this.#frameBytes()
-      if (this.#pieceBytes < frameBytes) return
+      if (this.#chunkBytes < frameBytes) return
       // A response that arrived in several chunks is copied once, into one buffer. Its byte strings are views of that
       // buffer.
       const bytes = this.#joined()
@@ -227,8 +227,8 @@ export class Connection {
         this.#break('GARBLED', error)
         waiting?.reject(this.#failure!)
       }
-      this.#pieces = bytes.length === frameBytes ? [] : [bytes.subarray(frameBytes)]
-      this.#pieceBytes -= frameBytes
+      this.#chunks = bytes.length === frameBytes ? [] : [bytes.subarray(frameBytes)]
+      this.#chunkBytes -= frameBytes
     }
   }
 
@@ -237,17 +237,17 @@ export class Connection {
    * incomplete.
    */
   #frameBytes (): number {
-    if (this.#pieceBytes < lengthBytes) return lengthBytes
-    if (this.#pieces[0]!.length < lengthBytes) this.#joined()
-    const length = this.#pieces[0]!.readUInt32BE(0)
+    if (this.#chunkBytes < lengthBytes) return lengthBytes
+    if (this.#chunks[0]!.length < lengthBytes) this.#joined()
+    const length = this.#chunks[0]!.readUInt32BE(0)
     if (length <= responseBytesMax) return lengthBytes + length
     this.#break('GARBLED')
     return Infinity
   }
 
   #joined (): Buffer {
-    if (this.#pieces.length > 1) this.#pieces = [Buffer.concat(this.#pieces, this.#pieceBytes)]
-    return this.#pieces[0]!
+    if (this.#chunks.length > 1) this.#chunks = [Buffer.concat(this.#chunks, this.#chunkBytes)]
+    return this.#chunks[0]!
   }
 
   #break (code: string, cause?: unknown): void {
@@ -260,7 +260,7 @@ export class Connection {
     this.#opened.reject(failure)
     this.#cancelCheck?.()
     this.#socket.destroy()
-    this.#pieces = []
+    this.#chunks = []
     for (const { reject } of this.#waiting.splice(0)) reject(failure)
     if (connectionClosed.hasSubscribers) {
       connectionClosed.publish({

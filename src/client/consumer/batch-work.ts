@@ -32,13 +32,13 @@ export class BatchWork implements ReadingWork {
   readonly #size: BatchSize
   readonly #work: PortionWorker
   /** The next offset of each partition whose delivered messages the program has not committed. */
-  readonly #given: Map<string, NextOffset>
+  readonly #delivered: Map<string, NextOffset>
 
   constructor (reading: Reading, size: BatchSize, work: PortionWorker) {
     this.#reading = reading
     this.#size = size
     this.#work = work
-    this.#given = new Map(reading.offsets.uncommitted.map(next => [partitionName(next), next]))
+    this.#delivered = new Map(reading.offsets.uncommitted.map(next => [partitionName(next), next]))
   }
 
   get messagesMax (): number {
@@ -47,8 +47,8 @@ export class BatchWork implements ReadingWork {
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
     const { context, expired, offsets } = this.#reading
-    for (const offset of next) this.#given.set(partitionName(offset), offset)
-    const given = [...this.#given.values()]
+    for (const offset of next) this.#delivered.set(partitionName(offset), offset)
+    const given = [...this.#delivered.values()]
     const commit = async (last?: ConsumedMessage<unknown, unknown>): Promise<void> => {
       await this.#commit(
         last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }]
@@ -69,7 +69,7 @@ export class BatchWork implements ReadingWork {
     if (offsets.length === 0) return
     await this.#reading.offsets.commit(offsets)
     for (const next of offsets) {
-      if (this.#given.get(partitionName(next)) === next) this.#given.delete(partitionName(next))
+      if (this.#delivered.get(partitionName(next)) === next) this.#delivered.delete(partitionName(next))
     }
   }
 }

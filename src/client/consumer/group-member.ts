@@ -191,7 +191,7 @@ export class GroupMember {
     check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId
     const { assignments, watched } = isLeader
-      ? await this.#divide(joined.members)
+      ? await this.#assignPartitions(joined.members)
       : { assignments: [], watched: undefined }
     const { errorCode, assignment } = await connection.request(syncGroup, 5, {
       groupId,
@@ -212,7 +212,7 @@ export class GroupMember {
     }
   }
 
-  async #divide (
+  async #assignPartitions (
     members: ResponseToRead<typeof joinGroup>['members']
   ): Promise<{ assignments: Array<{ memberId: string, assignment: Uint8Array }>, watched: Watched }> {
     const subscribers = members.map(({ memberId: id, groupInstanceId: instanceId, metadata }) => ({

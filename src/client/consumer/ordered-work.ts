@@ -91,7 +91,7 @@ export class OrderedWork implements ReadingWork {
       try {
         await this.#work(tracked.message, context)
       } catch (error) {
-        if (!await this.#repeat(tracked.message, error)) break // the reading is ending
+        if (!await this.#retry(tracked.message, error)) break // the reading is ending
       }
       this.#progress.done(tracked)
       sequence = this.#nextAfter(sequence)
@@ -113,7 +113,7 @@ export class OrderedWork implements ReadingWork {
   }
 
   /** Retries a failed message, and returns true if the handler eventually succeeds. */
-  async #repeat (message: ConsumedMessage, error: unknown): Promise<boolean> {
+  async #retry (message: ConsumedMessage, error: unknown): Promise<boolean> {
     const { over, feed, context } = this.#reading
     const failurePolicy = new FailurePolicy(this.#options)
     while (!over.aborted) {

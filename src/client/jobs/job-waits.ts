@@ -10,7 +10,7 @@ import { RingMQError } from '../errors/error.ts'
 const waitsMax = 1000
 const idleMax = 100
 
-interface Line {
+interface Pooled {
   readonly node: number
   readonly connection: Connection
 }
@@ -18,7 +18,7 @@ interface Line {
 export class JobWaits {
   readonly #cluster: Cluster
   /** The idle connections, which all lead to the same broker. */
-  #idle: Line[] = []
+  #idle: Pooled[] = []
   #used = 0
 
   constructor (cluster: Cluster) {
@@ -35,44 +35,44 @@ export class JobWaits {
       throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests are already waiting for jobs`, { canRetry: true })
     }
     this.#used++
-    let line: Line | undefined
+    let pooled: Pooled | undefined
     let isOver = false
     let attempts = 0
     try {
       return await run(async node => {
         if (isOver) throw new ClosedError()
-        if (line?.node === node && line.connection.isOpen) return line.connection
-        line?.connection.close()
+        if (pooled?.node === node && pooled.connection.isOpen) return pooled.connection
+        pooled?.connection.close()
         const attempt = ++attempts
         const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
-        if (!isOver && attempt === attempts) return (line = opened).connection
+        if (!isOver && attempt === attempts) return (pooled = opened).connection
         // The caller has abandoned this attempt, and must not mistake this connection for that of its current request.
         opened.connection.close()
         throw new ClosedError()
       })
     } catch (error) {
       // The request may still be waiting at the broker, where it would reserve jobs that no worker receives.
-      line?.connection.close()
+      pooled?.connection.close()
       throw error
     } finally {
       isOver = true
       this.#used--
-      if (line?.connection.isOpen === true) this.#keep(line)
+      if (pooled?.connection.isOpen === true) this.#keep(pooled)
     }
   }
 
-  #keep (line: Line): void {
-    if (this.#idle.push(line) > idleMax) this.#idle.shift()!.connection.close()
+  #keep (pooled: Pooled): void {
+    if (this.#idle.push(pooled) > idleMax) this.#idle.shift()!.connection.close()
   }
 
-  #takeIdle (node: number): Line | undefined {
-    if (this.#idle.some(line => line.node !== node)) {
+  #takeIdle (node: number): Pooled | undefined {
+    if (this.#idle.some(pooled => pooled.node !== node)) {
       for (const { connection } of this.#idle) connection.close()
       this.#idle = []
     }
     while (this.#idle.length > 0) {
-      const line = this.#idle.pop()!
-      if (line.connection.isOpen) return line
+      const pooled = this.#idle.pop()!
+      if (pooled.connection.isOpen) return pooled
     }
     return undefined
   }

@@ -132,8 +132,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const batch = openBatch(builder)
     this.#batches.push(batch)
     const { lingerMs, closing } = this.#options
-    if (lingerMs === 0 || closing?.aborted === true) setImmediate(() => this.#leave(batch))
-    else if (lingerMs < Infinity) this.#lingering = setTimeout(() => this.#leave(batch), lingerMs)
+    if (lingerMs === 0 || closing?.aborted === true) setImmediate(() => this.#endLinger(batch))
+    else if (lingerMs < Infinity) this.#lingering = setTimeout(() => this.#endLinger(batch), lingerMs)
     return batch
   }
 
@@ -142,13 +142,13 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const last = this.#batches.at(-1)
     if (last === undefined || last.isFull) return
     last.isFull = true
-    this.#leave(last)
+    this.#endLinger(last)
   }
 
   /** Ends the linger time of the filling batch, so that it is sent as soon as nothing is in flight. */
   push (): void {
     const last = this.#batches.at(-1)
-    if (last !== undefined) this.#leave(last)
+    if (last !== undefined) this.#endLinger(last)
   }
 
   /** Sends the accumulated records, and resolves when all current batches have succeeded or failed. */
@@ -162,7 +162,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return Math.min(batchBytes, Math.floor((this.#router.get(topic)?.bytesMax ?? Infinity) * usableShare))
   }
 
-  #leave (batch: OpenBatch): void {
+  #endLinger (batch: OpenBatch): void {
     clearTimeout(this.#lingering)
     batch.isDue = true
     batch.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs

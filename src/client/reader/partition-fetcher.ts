@@ -111,7 +111,7 @@ export class PartitionFetcher {
   readonly #leaders = new Map<number, Leader>()
   readonly #topics = new Map<string, TopicInfo>()
   /** The partitions whose leader must be looked up. */
-  readonly #lost = new Set<Source>()
+  readonly #leaderless = new Set<Source>()
   readonly #absent = new Set<string>()
   #isFinding = false
   #reportedAtMs = -Infinity
@@ -154,7 +154,7 @@ export class PartitionFetcher {
       failures: 0
     }
     this.#sources.set(nameOf(start), source)
-    this.#lost.add(source)
+    this.#leaderless.add(source)
   }
 
   pause (partition: AssignedPartition): void {
@@ -220,24 +220,24 @@ export class PartitionFetcher {
     if (this.#isFinding) return
     this.#isFinding = true
     try {
-      while (this.#lost.size > 0 && !this.#isClosed) {
-        const names = [...new Set(Array.from(this.#lost, ({ topic }) => topic))]
+      while (this.#leaderless.size > 0 && !this.#isClosed) {
+        const names = [...new Set(Array.from(this.#leaderless, ({ topic }) => topic))]
         const topics = await retrying(
           this.#cluster.timeoutMs,
           async () => await this.#topicsOf(names),
           error => error instanceof ConnectionError
         )
-          .catch(error => this.#outlast(error))
+          .catch(error => this.#reportOutage(error))
         if (topics === undefined) {
           await setTimeout(absencePauseMs)
           continue
         }
         for (const topic of topics) this.#learn(topic)
         const found = new Set(topics.map(({ name }) => name))
-        for (const source of this.#lost) if (found.has(source.topic)) this.#settle(source)
+        for (const source of this.#leaderless) if (found.has(source.topic)) this.#attach(source)
         for (const leader of this.#leaders.values()) this.#readFrom(leader)
         for (const name of names) this.#noteAbsence(name, !found.has(name))
-        if (this.#lost.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
+        if (this.#leaderless.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
       }
     } catch (error) {
       this.fail(error)
@@ -249,12 +249,12 @@ export class PartitionFetcher {
   /** Returns the delay before the next leader lookup, based on the partition with the fewest failures. */
   #backOffMs (): number {
     return retryDelayMs(
-      this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity)
+      this.#leaderless.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity)
     )
   }
 
   /** Reports a failure that has lasted for the whole timeout. @throws the error if it is fatal */
-  #outlast (error: unknown): undefined {
+  #reportOutage (error: unknown): undefined {
     const { onOutage } = this.#options
     if (onOutage === undefined || !isOutage(error)) throw error
     const nowMs = systemClock.monotonicMs()
@@ -290,7 +290,7 @@ export class PartitionFetcher {
   }
 
   /** Attaches a partition to its current leader. */
-  #settle (source: Source): void {
+  #attach (source: Source): void {
     const node = this.#topics.get(source.topic)?.partitions[source.partition]?.leader
     if (node === undefined) {
       // The topic was recreated with fewer partitions. In a consumer group, a rebalance will fix the assignment.
@@ -302,7 +302,7 @@ export class PartitionFetcher {
       )
     }
     if (node < 0) {
-      return this.#lose(
+      return this.#detach(
         source,
         new BrokerError(
           ErrorCode.LEADER_NOT_AVAILABLE,
@@ -312,27 +312,27 @@ export class PartitionFetcher {
     }
     let leader = this.#leaders.get(node)
     if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isRequested: false })
-    this.#lost.delete(source)
+    this.#leaderless.delete(source)
     leader.sources.add(source)
     source.leader = leader
   }
 
   /** Detaches a partition from its leader after a failure. @throws the error if it has lasted too long */
-  #lose (source: Source, error: unknown): void {
+  #detach (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
     source.failingSinceMs ??= nowMs
-    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#outlast(error)
+    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#reportOutage(error)
     source.failures++
     source.leader?.sources.delete(source)
     source.leader = undefined
-    this.#lost.add(source)
+    this.#leaderless.add(source)
   }
 
   async #readFrom (leader: Leader): Promise<void> {
     if (leader.isRequested) return
     leader.isRequested = true
     try {
-      for (let wanted = this.#wantedOf(leader); wanted.length > 0; wanted = this.#wantedOf(leader)) {
+      for (let wanted = this.#fetchableOf(leader); wanted.length > 0; wanted = this.#fetchableOf(leader)) {
         await this.#fetch(leader, wanted)
       }
     } catch (error) {
@@ -342,7 +342,7 @@ export class PartitionFetcher {
     }
   }
 
-  #wantedOf ({ sources }: Leader): Source[] {
+  #fetchableOf ({ sources }: Leader): Source[] {
     if (this.#isClosed || this.#failure !== undefined) return []
     const wanted = [...sources].filter(({ isPaused, next, end }) => !isPaused && (next === undefined || next < end))
     return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < aheadBytesMax ? wanted : []
@@ -376,9 +376,9 @@ export class PartitionFetcher {
       }
     } catch (error) {
       if (!(error instanceof RingMQError) || !error.canRetry) throw error
-      for (const source of wanted) this.#lose(source, error)
+      for (const source of wanted) this.#detach(source, error)
     }
-    if (this.#lost.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
+    if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
   #take (source: Source, { errorCode, records }: FetchedPartition): void {
@@ -387,7 +387,7 @@ export class PartitionFetcher {
     if (errorCode !== ErrorCode.NONE) {
       const error = new BrokerError(errorCode)
       if (!error.canRetry) throw error
-      return this.#lose(source, error)
+      return this.#detach(source, error)
     }
     source.failingSinceMs = undefined
     source.failures = 0

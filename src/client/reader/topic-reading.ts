@@ -58,8 +58,8 @@ export class TopicReading {
     if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
     await reading.#place(options.from, partitions)
     if (reading.#stop.aborted) return reading
-    reading.#stop.addEventListener('abort', () => reading.#rest(), { once: true })
-    if (options.partitions === undefined) reading.#grow()
+    reading.#stop.addEventListener('abort', () => reading.#closeFeed(), { once: true })
+    if (options.partitions === undefined) reading.#watchPartitions()
     return reading
   }
 
@@ -68,11 +68,11 @@ export class TopicReading {
     const found = typeof place === 'number'
       ? partitions.map(partition => [partition, place] as const)
       : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
-    this.#rest()
+    this.#closeFeed()
     for (const [partition, offset] of found) this.#offsets.set(partition, offset)
   }
 
-  #grow (): void {
+  #watchPartitions (): void {
     const timer = setInterval(async () => {
       for (const partition of await addedPartitions(this.#router.cluster, this.#options.topic, this.#offsets.size)) {
         this.#offsets.set(partition, 0)
@@ -98,7 +98,7 @@ export class TopicReading {
   }
 
   /** Saves the partitions' positions and closes the feed. Callers that wait on this feed continue with the next one. */
-  #rest (): void {
+  #closeFeed (): void {
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open
     for (const { partition, position } of feed.sources) {
@@ -131,7 +131,7 @@ export class TopicReading {
         const message = feed.next()
         if (message !== undefined) return message
       } catch (error) {
-        this.#rest()
+        this.#closeFeed()
         throw error
       }
       await feed.arrival(until)
@@ -173,31 +173,31 @@ export class TopicReading {
   }
 
   async seek (place: number | Place, partition: number | undefined): Promise<void> {
-    await this.#place(place, this.#named(partition))
+    await this.#place(place, this.#selected(partition))
   }
 
   pause (partition: number | undefined): void {
-    for (const one of this.#named(partition)) {
+    for (const one of this.#selected(partition)) {
       this.#paused.add(one)
       this.#open?.feed.pause({ topic: this.#options.topic, partition: one })
     }
   }
 
   resume (partition: number | undefined): void {
-    for (const one of this.#named(partition)) {
+    for (const one of this.#selected(partition)) {
       this.#paused.delete(one)
       this.#open?.feed.resume({ topic: this.#options.topic, partition: one })
     }
   }
 
   position (partition: number): number {
-    this.#named(partition)
+    this.#selected(partition)
     const source = this.#open?.feed.sources.find(source => source.partition === partition)
     return source?.position ?? this.#offsets.get(partition)!
   }
 
   /** Returns the given partition as a list, or all partitions if it is undefined. */
-  #named (partition: number | undefined): number[] {
+  #selected (partition: number | undefined): number[] {
     if (partition === undefined) return [...this.#offsets.keys()]
     if (!this.#offsets.has(partition)) {
       throw invalidArgument(

@@ -65,7 +65,7 @@ export async function consumeRetrying (
 async function writerOf (
   { router, admission, runTransactions }: OpenClient,
   options: TransactionSessionOptions,
-  tell: (error: unknown) => void
+  onWarning: (error: unknown) => void
 ): Promise<TransactionRunner | ProducerWriter> {
   const transactions = runTransactions(options, failureSettings)
   try {
@@ -75,7 +75,7 @@ async function writerOf (
     return transactions
   } catch (error) {
     if (!(error instanceof RingMQError) || error.code !== 'UNSUPPORTED_VERSION') throw error
-    tell(
+    onWarning(
       new RingMQError(error.code, `retries of a failed message may be duplicated: ${error.message}`, { cause: error })
     )
     return new ProducerWriter(router, admission, failureSettings, true)

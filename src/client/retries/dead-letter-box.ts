@@ -53,7 +53,9 @@ export class DeadLetterBox {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
     await this.#request(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
-    for await (const message of this.#open(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)) {
+    for await (
+      const message of this.#unsettled(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)
+    ) {
       yield letterOf(message)
     }
   }
@@ -77,7 +79,7 @@ export class DeadLetterBox {
     const firstLeft = new Map<number, number>()
     let batch = new SettlementBatch(settlement, this.#names)
     let count = 0
-    for await (const letter of this.#open(ranges, settled, signal)) {
+    for await (const letter of this.#unsettled(ranges, settled, signal)) {
       if (!isChosen(letterOf(letter))) {
         if (!firstLeft.has(letter.partition)) firstLeft.set(letter.partition, letter.offset)
         batch.leave(letter)
@@ -90,7 +92,7 @@ export class DeadLetterBox {
     }
     count += await this.#store(batch, transactions, signal)
     // Truncation is optional: the letters are already settled, and the next call tries again.
-    await this.#empty(ranges, firstLeft, signal).catch(() => {})
+    await this.#truncate(ranges, firstLeft, signal).catch(() => {})
     return count
   }
 
@@ -113,7 +115,7 @@ export class DeadLetterBox {
     return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
   }
 
-  async *#open (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
+  async *#unsettled (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
     for await (const message of this.#read(ranges, signal)) if (!isNote(message) && !settled.has(message)) yield message
   }
 
@@ -164,7 +166,7 @@ export class DeadLetterBox {
    * Deletes the records before the first unsettled letter. The topic's message count then reflects the number of
    * letters, at least in partitions where all are settled.
    */
-  async #empty (ranges: Ranges, firstLeft: Map<number, number>, signal: AbortSignal): Promise<void> {
+  async #truncate (ranges: Ranges, firstLeft: Map<number, number>, signal: AbortSignal): Promise<void> {
     const { router } = this.#client
     const { deadLetters: name } = this.#names
     const now = (await this.#ranges())!

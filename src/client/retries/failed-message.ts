@@ -72,7 +72,7 @@ const prefix = 'ringmq-dlq-'
  * Whether a header is a delay instruction. Other topics treat these as ordinary headers, so a failed message may carry
  * them, but the retry topic would act on them.
  */
-const isOrder = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
+const isDelayHeader = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
 export const deliverAtHeader = 'ringmq-deliver-at'
 /** The header in which the broker records when a retry was stored. */
 const createdHeader = 'ringmq-created-at'
@@ -88,7 +88,7 @@ const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<
   ...headers,
   ...repeatedHeaders
 })
-const isOwn = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
+const isFailureHeader = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
 const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
 /**
  * Parses a numeric header. It returns undefined if the header is missing or malformed, since any client can write to
@@ -103,7 +103,7 @@ function numberOf (headers: Headers, name: string): number | undefined {
 export function originalOf (message: ConsumedMessage): RetriedMessage {
   const { headers, key, value } = message
   const firstFailureMs = numberOf(headers, 'first-failure')
-  const repeatedHeaders = without(message.repeatedHeaders ?? {}, isOwn)
+  const repeatedHeaders = without(message.repeatedHeaders ?? {}, isFailureHeader)
   return {
     topic: textOf(headers, 'topic') ?? message.topic,
     partition: numberOf(headers, 'partition') ?? message.partition,
@@ -111,7 +111,7 @@ export function originalOf (message: ConsumedMessage): RetriedMessage {
     timestamp: numberOf(headers, 'timestamp') ?? message.timestamp,
     key,
     value,
-    headers: without(headers, isOwn),
+    headers: without(headers, isFailureHeader),
     ...(Object.keys(repeatedHeaders).length === 0 ? {} : { repeatedHeaders }),
     attempt: (numberOf(headers, 'attempts') ?? 0) + 1,
     firstFailure: firstFailureMs === undefined ? null : new Date(firstFailureMs)
@@ -157,7 +157,7 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
     key,
     value,
     headers: {
-      ...without(allHeaders(message), name => name.startsWith(prefix) || isOrder(name)),
+      ...without(allHeaders(message), name => name.startsWith(prefix) || isDelayHeader(name)),
       ...named({
         topic,
         partition,
@@ -194,7 +194,7 @@ export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNa
     key,
     value,
     headers: {
-      ...without(allHeaders(original), isOrder),
+      ...without(allHeaders(original), isDelayHeader),
       ...named({ topic, partition, offset, timestamp, group, attempts: 0 })
     }
   }

@@ -18,9 +18,9 @@ export async function traceSend<M extends RawMessage, R> (
   isBatch: boolean,
   send: (messages: readonly M[]) => Promise<R>
 ): Promise<R> {
-  const tell = async (messages: readonly M[]): Promise<R> =>
+  const publish = async (messages: readonly M[]): Promise<R> =>
     await sending.tracePromise(async () => await send(messages), { messages: messages as readonly MessageToSend[] })
-  return hasTracer() ? await sendInSpan(client, messages, isBatch, tell) : await tell(messages)
+  return hasTracer() ? await sendInSpan(client, messages, isBatch, publish) : await publish(messages)
 }
 
 /** A handler whose first argument is a message or a batch. */
@@ -35,9 +35,9 @@ export function traced<Work extends AnyWork> (group: string, work: Work, client?
     if (!processing.hasSubscribers && !hasTracer()) return work(given as never, context as never)
     const isBatch = Array.isArray(given)
     const messages: readonly ConsumedMessage[] = isBatch ? given : [given]
-    const tell = async (): Promise<unknown> =>
+    const publish = async (): Promise<unknown> =>
       await processing.tracePromise(async () => await work(given as never, context as never), { group, messages })
-    return hasTracer() ? processInSpan(client, group, messages, isBatch, tell) : tell()
+    return hasTracer() ? processInSpan(client, group, messages, isBatch, publish) : publish()
   }
   return run as Work
 }
@@ -48,6 +48,6 @@ export async function traceCommit (
   commit: () => Promise<void>,
   client?: SpanClient
 ): Promise<void> {
-  const tell = async (): Promise<void> => await committing.tracePromise(commit, { group, offsets })
-  return hasTracer() ? await commitInSpan(client, group, offsets, tell) : await tell()
+  const publish = async (): Promise<void> => await committing.tracePromise(commit, { group, offsets })
+  return hasTracer() ? await commitInSpan(client, group, offsets, publish) : await publish()
 }
