@@ -1,4 +1,4 @@
-/** Servers whose answers the test writes itself, and none. */
+/** Fake servers with scripted responses, and addresses without a server. */
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
@@ -24,12 +24,15 @@ export async function serve (t: Test, handle: (socket: Socket) => void): Promise
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
 }
 
-/** Different addresses at which nobody listens any more. */
+/** Returns distinct addresses on which nothing listens any more. */
 export async function closedAddresses (count: number): Promise<Array<{ host: string, port: number }>> {
   return await Promise.all(Array.from({ length: count }, async () => ({ host: '127.0.0.1', port: await freePort() })))
 }
 
-/** A broker that answers each request as `respond` says for the API's name, now or later, but in order; `'end'` ends the connection. Requests have to be small. */
+/**
+ * Starts a fake broker that calls `respond` with each request's API name. Responses may be delayed but stay in order,
+ * and `'end'` closes the connection. Requests must be small.
+ */
 export async function serveApis (
   t: Test,
   respond: (api: string, request: any) => 'end' | object | Promise<object>
@@ -57,7 +60,7 @@ export async function serveApis (
   })
 }
 
-/** A broker that leads the job queue, and answers requests about jobs as `respond` says for the API's name. */
+/** Starts a fake leader of the job queue, which calls `respond` with the API name of each job request. */
 export async function serveJobs (
   t: Test,
   respond: (api: string) => 'end' | object
@@ -90,7 +93,7 @@ export async function serveJobs (
 /** The id of the topic that {@link leaderResponse} tells of. */
 export const topicId = '0123456789abcdef'.repeat(2)
 
-/** What a broker says that leads the only partition of every topic; undefined: something else was asked. */
+/** Returns the response of a broker that leads the only partition of every topic, or undefined for other APIs. */
 export function leaderResponse (
   api: string,
   address: { host: string, port: number },

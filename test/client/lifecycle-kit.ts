@@ -104,7 +104,7 @@ export class Scene {
   readonly done: string[] = []
   readonly errors: any[] = []
   readonly abort = new AbortController()
-  /** What the handler of `b` does; by default it waits for {@link release}. */
+  /** The handler for message `b`. By default it waits for {@link release}. */
   hold: Handler = async () => await this.#released.promise
   context: WorkContext | undefined
   readonly #t: Test
@@ -175,7 +175,7 @@ export class Scene {
     return (await Array.fromAsync(this.observer.deadLetters({ group: this.name, topic: this.name }).list())).length
   }
 
-  /** What the group has to show for its work. */
+  /** Returns the processed messages and the group's final state. */
   async outcome (): Promise<{ done: string[], committed: number | undefined, members: number, deadLetters: number }> {
     return {
       done: this.done,

@@ -1,6 +1,7 @@
 /**
- * Every way to consume against every event of its life, with real brokers and sockets: the table in docs/guides/sdk.md.
- * In most cells `a` is done, the handler of `b` is running when the event comes, and `c` is fetched but not begun.
+ * Tests every way to consume against every lifecycle event, with real brokers and sockets, following the table in
+ * docs/guides/sdk.md. In most cells `a` is done, the handler of `b` is running when the event occurs, and `c` is
+ * fetched but not started.
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -283,7 +284,7 @@ t.test('a backlog of handlers that compute: the event loop turns between them', 
       setImmediate(() => turns++)
       blockEventLoop(15)
     }
-    // The ways that hand out whole portions can turn only between those.
+    // The modes that deliver whole batches can yield to the event loop only between batches.
     const maxMessages = ['run', 'poll', 'transactional'].includes(way) ? 1 : 1000
     const { ended, close } = scene.start(scene.connect(), { maxMessages }, false)
     await until(() => scene.done.length === 6)

@@ -1,4 +1,4 @@
-/** What the client itself promises: which producers it shares, and what closing does to calls. */
+/** Tests which producers the client shares, and how closing it affects calls. */
 import t from 'tap'
 import type { RingMQ } from '../../src/index.ts'
 import { committedBy, connect, group, openNumbers, put } from './consumer-kit.ts'

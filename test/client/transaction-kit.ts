@@ -1,4 +1,4 @@
-/** What tests of transactions share: topics as consumers of committed messages see them, and clusters that offer the older kind. */
+/** Shared by the transaction tests: read-committed views of topics, and clusters with the older protocol version. */
 import type { Test } from 'tap'
 import { parseAddress } from '../../src/base/address.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
@@ -16,7 +16,7 @@ export interface FoundRecord {
   readonly headers: Readonly<Record<string, string | undefined>>
 }
 
-/** What is in a topic now: by partition, and there in order. */
+/** Returns the current batches of a topic, ordered by partition and offset. */
 async function batchesIn (address: string, topic: string, isolation: Isolation): Promise<FetchedBatches[]> {
   const cluster = new Cluster({ brokers: [parseAddress(address)!], timeoutMs: 30_000 })
   try {

@@ -1,4 +1,4 @@
-/** What programs do with topics and groups, before a broker that runs. */
+/** Tests the admin API for topics and groups against a running broker. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'

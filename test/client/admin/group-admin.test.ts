@@ -6,7 +6,7 @@ import { serveApis } from '../kit.ts'
 
 type Response = (node: number, request: any) => object
 
-/** Two brokers, 1 and 2. Metadata is answered already. */
+/** Starts two fake brokers, 1 and 2, which handle Metadata requests by themselves. */
 async function open (t: Test, responses: Readonly<Record<string, Response>>): Promise<GroupAdmin> {
   const brokers: Array<{ nodeId: number, host: string, port: number }> = []
   for (const nodeId of [1, 2]) {

@@ -1,4 +1,4 @@
-/** A connection before servers that answer well, badly, late and never. */
+/** Tests a connection against servers that respond correctly, incorrectly, late or never. */
 import type { Socket } from 'node:net'
 import t from 'tap'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

@@ -181,7 +181,7 @@ t.test('one broker that has not heard of a topic does not decide about its offse
     Connection.prototype.request = original
   })
   const sent: string[] = []
-  /** These requests are answered wrongly, one after the other. */
+  /** The requests that get a faulty response, in order. */
   const faults: string[] = []
   Connection.prototype.request = async function (this: Connection, api, version, request) {
     sent.push(api.name)

@@ -1,4 +1,4 @@
-/** Who commits when, and what a consumer is told when its partitions change. */
+/** Tests automatic and manual commits, and the callbacks for assignment changes. */
 import t from 'tap'
 import type { AssignedTopic, ConsumedMessage } from '../../../src/index.ts'
 import { until } from '../../until.ts'

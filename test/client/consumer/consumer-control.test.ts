@@ -1,4 +1,4 @@
-/** What a program can tell a running consumer: pause, resume and seek, and how to deserialize. */
+/** Tests pause, resume, seek and deserializers on a running consumer. */
 import t from 'tap'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { until } from '../../until.ts'

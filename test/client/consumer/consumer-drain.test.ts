@@ -1,4 +1,4 @@
-/** A stop or a timeout in the middle of a portion: what is committed, and what comes again. */
+/** Tests which messages are committed or redelivered after a stop or a timeout in the middle of a batch. */
 import { once } from 'node:events'
 import t from 'tap'
 import type { ConsumedMessage, WorkContext } from '../../../src/index.ts'

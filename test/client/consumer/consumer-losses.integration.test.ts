@@ -1,4 +1,4 @@
-/** What consumers of groups do when something that they read is gone. */
+/** Tests group consumers whose messages or topics are lost. */
 import t from 'tap'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'

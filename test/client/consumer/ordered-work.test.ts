@@ -1,4 +1,4 @@
-/** Work that takes random times and fails at random, without brokers: what stays in order, how much is under way, and what is committed when. */
+/** Tests ordering, concurrency and commits without brokers, using handlers with random durations and failures. */
 import t from 'tap'
 import { AssignmentOffsets } from '../../../src/client/consumer/assignment-offsets.ts'
 import { EventLoopTurns } from '../../../src/client/consumer/event-loop-turns.ts'

@@ -1,4 +1,4 @@
-/** What a producer of delayed messages sends again, and with which numbers, before brokers whose answers are lost or odd. */
+/** Tests the retries and sequence numbers of the delayed producer when responses are lost or unusual. */
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
@@ -14,7 +14,7 @@ interface Sent {
 }
 type Response = { errorCode: number, errorMessage?: string, badRecord?: number }
 
-/** A broker that leads everything, and answers each batch as `answer` says. */
+/** Starts a fake broker that leads all partitions and responds to each batch as the test specifies. */
 async function open (
   t: Test,
   respond: (sent: Sent, count: number) => Response

@@ -1,4 +1,4 @@
-/** What an error of the client tells a program. */
+/** Tests the properties and messages of the client's errors. */
 import t from 'tap'
 import { RingMQError } from '../../../src/index.ts'
 

@@ -1,4 +1,4 @@
-/** What the fields of a message do in each call that sends, and producers with serializers. */
+/** Tests the fields of a message in each send method, and producers with serializers. */
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { PartitionChoice } from '../../../src/client/producer/partitioner.ts'

@@ -1,4 +1,4 @@
-/** Batches that are numbered and sent again, before a partition that keeps the rules of the real one, and a connection that does not. */
+/** Tests sequence numbers and retries against a faithful model of a partition behind an unreliable connection. */
 import t, { type Test } from 'tap'
 import { ProducerState } from '../../../src/actors/partition/producer-state.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
@@ -10,7 +10,7 @@ import { leaderResponse, serveApis, valuesOf } from '../kit.ts'
 
 t.setTimeout(300_000)
 
-/** What goes wrong with a request: before the batch is looked at, or after it is stored. */
+/** A fault that hits a request either before the batch is examined or after it is stored. */
 type Fault = 'lost' | 'refused' | 'unanswered' | 'deposed' | undefined
 
 /** The only partition of a topic. */
@@ -19,7 +19,7 @@ class Partition {
   producers = new ProducerState()
   readonly epochs = new Set<number>()
   batches = 0
-  /** Of one batch. */
+  /** The maximum number of messages in one batch. */
   messagesMax = Infinity
   /** It says which message is at fault. */
   namesBad = true
@@ -84,7 +84,7 @@ async function open (
   return { partition, client, send: async value => (await producer.send({ topic: 'orders', value })).offset }
 }
 
-/** Each batch has a few messages, so several are under way. */
+/** Each batch holds only a few messages, so several batches are in flight. */
 const small = { batchBytes: 200 }
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `m${i}`)
 

@@ -1,4 +1,4 @@
-/** What programs send without a transaction, before a broker that runs. */
+/** Tests non-transactional sends against a running broker. */
 import t, { type Test } from 'tap'
 import {
   type Broker,
@@ -266,7 +266,8 @@ t.test('wrong options are refused by name', async t => {
 t.test('no message overtakes those that were sent before the client was ready', async t => {
   const { broker, producer } = await open(t, undefined, 1)
   const sent: Array<Promise<unknown>> = []
-  // In every microtask from the first call on until the first message is stored: some of them fall into the moment when the client gets ready.
+  // In every microtask from the first call on until the first message is stored: some of them fall into the moment when
+  // the client gets ready.
   const progress = { isStored: false }
   const first = producer.send({ topic: 'orders', value: '0' }).then(() => {
     progress.isStored = true

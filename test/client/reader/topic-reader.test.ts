@@ -43,7 +43,7 @@ t.test('when a leader is gone, its successor is read', async t => {
       const writer = new Writer()
       const correlationId = request.readInt32BE(8)
       if (request.readInt16BE(4) === metadata.key) {
-        // The second answer is lost: this broker ends the connection, and takes the next one.
+        // The second response is lost: the broker closes the connection, and accepts the next one.
         if (++requested === 2) return socket.end()
         const leaderId = requested < 4 ? gone : successor
         writeResponse(writer, metadata, 12, correlationId, {

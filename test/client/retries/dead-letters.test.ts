@@ -113,7 +113,7 @@ t.test('a program that dies in between leaves the rest', async t => {
 t.test('letters can be deleted while they are read', async t => {
   const { client } = await withDeadLetters(t, 300, 1)
   const { request } = Connection.prototype
-  // Between the question for the offsets and the reading.
+  // The letters are dropped between the offset lookup and the fetch.
   let isDropped = false
   Connection.prototype.request = async function (api, ...rest) {
     const response = await request.call(this, api, ...rest)

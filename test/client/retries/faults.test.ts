@@ -1,4 +1,4 @@
-/** Answers get lost, processes end and members come at the worst moment: each failure is put away once. */
+/** Tests that each failure is stored once despite lost responses, crashes and badly timed rebalances. */
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'

@@ -45,7 +45,7 @@ export function run (
     seen.push(`${message.value}/${message.attempt}`)
     await work(message)
   }, { signal: end.signal, concurrency })
-  running.catch(() => {}) // whoever stops it hears of it
+  running.catch(() => {}) // the caller of stop() gets the error
   const stop = async (): Promise<void> => {
     end.abort()
     await running

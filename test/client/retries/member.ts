@@ -1,7 +1,7 @@
 /**
- * A consumer in a process of its own, which can be killed: `node member.ts BROKER NAME`. Its work depends on the value of a message:
- * `poison` ends the process; of numbers each third one always fails, and of the others every second one does the first time.
- * It prints `begin VALUE` and `done VALUE`.
+ * A consumer in its own process, so that tests can kill it: `node member.ts BROKER NAME`. The handler depends on the
+ * message's value. `poison` ends the process. Every third number always fails, and every second one of the rest fails
+ * on its first attempt. It prints `begin VALUE` and `done VALUE`.
  */
 import { flushCompileCache } from 'node:module'
 import { RingMQ } from '../../../src/index.ts'
@@ -14,7 +14,7 @@ let isFirst = true
 await new RingMQ({ brokers: broker }).retryingConsumer({ ...billing, transactionalId: name, onError: () => {} }).run(
   ({ value, attempt }) => {
     console.log(`begin ${value}`)
-    // Who is killed leaves nothing behind, and the next one would compile all again.
+    // A killed process writes no compile cache, so the next one would compile everything again.
     if (isFirst) flushCompileCache()
     isFirst = false
     if (String(value) === 'poison') process.kill(process.pid, 'SIGKILL')

@@ -1,4 +1,4 @@
-/** What the topics of retries are called, when a message is tried again, and which dead letters are settled: without a broker. */
+/** Tests retry topic names, retry times and the tracking of settled dead letters, without a broker. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'

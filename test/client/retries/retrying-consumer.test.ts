@@ -1,4 +1,4 @@
-/** Messages that fail are tried again later, and in the end they are dead letters: each once, whatever happens in between. */
+/** Tests that failed messages are retried and finally become dead letters, each exactly once despite faults. */
 import t from 'tap'
 import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
@@ -149,7 +149,7 @@ t.test('several messages at once, and those with the same key in their order', a
     t.notOk(attempt === 1 && active.has(String(key)), 'one of a key at a time')
     active.add(String(key))
     most = Math.max(most, active.size)
-    // Nobody ends before three are under way.
+    // No handler finishes until three are running.
     await until(() => most >= 3)
     active.delete(String(key))
     if (String(value) === '5:2') throw new Error('no')

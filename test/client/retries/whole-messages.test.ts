@@ -1,4 +1,4 @@
-/** What a topic has accepted arrives whole in its retries and dead letters, and comes back from there. */
+/** Tests that any message a topic has accepted survives retries, dead-lettering and redrive intact. */
 import t from 'tap'
 import type { RetriedMessage } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'

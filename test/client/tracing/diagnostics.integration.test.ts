@@ -1,4 +1,4 @@
-/** What the SDK tells on its diagnostics channels, in a process without OpenTelemetry. */
+/** Tests the events on the SDK's diagnostics channels, in a process without OpenTelemetry. */
 import { execFile } from 'node:child_process'
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import { join } from 'node:path'

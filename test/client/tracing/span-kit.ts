@@ -24,7 +24,7 @@ export interface EndedSpan {
   spanContext(): SpanContext
 }
 
-/** What is used of the SDK, in the words of the API: whoever only checks the types of this project does not need it. */
+/** The parts of the OpenTelemetry SDK that the tests use, in the API's types, so type checks do not need the SDK. */
 interface Sdk {
   readonly AsyncLocalStorageContextManager: new() => ContextManager
   readonly CompositePropagator: new(options: { propagators: TextMapPropagator[] }) => TextMapPropagator

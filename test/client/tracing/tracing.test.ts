@@ -175,7 +175,7 @@ t.test('delayed, ordered, half and transactional messages carry the trace', asyn
     listener: { executeLocalTransaction: () => 'commit', checkLocalTransaction: () => 'unknown' }
   })
   const ordered = client.orderedProducer()
-  // Both wait for the same answer: where these groups belong.
+  // Both calls wait for the same slot lookup.
   await Promise.all(
     ['first', 'fifth'].map(async name =>
       await within(name, async () => await ordered.sendSingleOrderedMessage(topic, 'a', 'a', 'ordered'))
