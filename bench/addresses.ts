@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- addresses [--rows java,librdkafka,franz-go,kafkajs,platformatic]`: what `--thread-addresses` brings with the clients that users
- * have. Each client produces messages of 1 KiB to 8 partitions of three brokers, which take turns in each round.
+ * `npm run bench -- addresses [--rows java,librdkafka,franz-go,kafkajs,platformatic]`: what `--thread-addresses` brings
+ * with the clients that users have. Each client produces messages of 1 KiB to 8 partitions of three brokers, which take
+ * turns in each round.
  */
 import { Broker, partitions, type Run, valueBytes, type Variant } from './addresses/broker.ts'
 import { type Producer, producers } from './addresses/producers.ts'

@@ -4,7 +4,10 @@ import type { Subject } from './subjects.ts'
 /** A thread adds what crossed its rings to its metrics once a second. */
 export const countedAfterMs = 2500
 
-/** Reads the page once. The function that it returns gives a metric's values by its name, one for each set of labels. @throws for a name that is not there */
+/**
+ * Reads the page once. The function that it returns gives a metric's values by its name, one for each set of labels.
+ * @throws for a name that is not there
+ */
 export async function metricsOf ({ port }: Subject): Promise<(name: string) => number[]> {
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
   return name => {

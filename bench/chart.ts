@@ -1,6 +1,6 @@
 /**
- * `node bench/chart.ts [--out DIR]`: draws docs/reference/performance.svg from the newest commit in bench/out/peers.jsonl: one
- * small bar chart for each figure that was measured, servers beside each other.
+ * `node bench/chart.ts [--out DIR]`: draws docs/reference/performance.svg from the newest commit in
+ * bench/out/peers.jsonl: one small bar chart for each figure that was measured, servers beside each other.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,10 +1,13 @@
 /**
- * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches --servers this,control]`: the CPU that produce requests cost this checkout, divided by what
- * they cost an earlier commit (left out: the newest). It tells a change of a few percent also on a busy machine:
+ * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches --servers this,control]`: the CPU that
+ * produce requests cost this checkout, divided by what they cost an earlier commit (left out: the newest). It tells a
+ * change of a few percent also on a busy machine:
  *
- * - All brokers run at the same time and take short turns under load, so each of them has the same good and bad moments.
+ * - All brokers run at the same time and take short turns under load, so each of them has the same good and bad
+ *   moments.
  * - Whatever else the machine does only adds to a turn's cost. So the cheapest quarter of the turns counts.
- * - V8 compiles the same source differently from process to process, which is worth a few percent. So each round starts new processes.
+ * - V8 compiles the same source differently from process to process, which is worth a few percent. So each round starts
+ *   new processes.
  */
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, wants } from './harness.ts'
@@ -29,7 +32,10 @@ const loads: readonly Load[] = [
   { name: 'batches', recordsPerBatch: 15, requests: 1000 },
   { name: 'lz4-batches', recordsPerBatch: 15, requests: 1000, compressed: true }
 ]
-/** Ways to run this checkout, each with the most that a request may cost there, as a multiple of the earlier commit's cost. */
+/**
+ * Ways to run this checkout, each with the most that a request may cost there, as a multiple of the earlier commit's
+ * cost.
+ */
 const ways = [
   { key: 'this', name: 'this checkout', flags: [], limit: 1.03 },
   { key: 'control', name: 'the earlier commit again, as a control', flags: [], isControl: true, limit: 1.03 },

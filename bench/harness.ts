@@ -3,7 +3,8 @@
  *
  * A result is one JSON line in bench/out/NAME.jsonl with the commit, the machine, the settings and a checksum of what
  * came out. A bench that was broken off goes on where it stopped: a line with the same commit, settings and round is
- * taken from the file unless `--again` is given. `--smoke` runs tiny values and writes only where `--out` says, so tests can run it.
+ * taken from the file unless `--again` is given. `--smoke` runs tiny values and writes only where `--out` says, so
+ * tests can run it.
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -33,7 +34,10 @@ export interface BenchOptions {
   readonly names: readonly string[]
 }
 
-/** Reads the options that all benches understand: `[NAME…] --smoke --again --rounds N --rows A,B --servers C,D --out DIR`. */
+/**
+ * Reads the options that all benches understand: `[NAME…] --smoke --again --rounds N --rows A,B --servers C,D --out
+ * DIR`.
+ */
 export function benchOptions (args: readonly string[] = process.argv.slice(2)): BenchOptions {
   const { values: named, positionals } = parseArgs({
     args: [...args],
@@ -139,7 +143,10 @@ function git (...args: string[]): string {
   })
 }
 
-/** The commit; where src or bench differ from it, with a hash of the difference, so that results of two states never mix. */
+/**
+ * The commit; where src or bench differ from it, with a hash of the difference, so that results of two states never
+ * mix.
+ */
 export function currentCommit (): string {
   try {
     const commit = git('rev-parse', '--short=12', 'HEAD').trim()

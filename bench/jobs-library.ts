@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- jobs-library`: how many jobs one program puts, reserves and deletes with the job library, in each of its storages, and the CPU
- * time of the program and the storage's server together. Each step waits until a power loss cannot take it any more, except in memory.
+ * `npm run bench -- jobs-library`: how many jobs one program puts, reserves and deletes with the job library, in each
+ * of its storages, and the CPU time of the program and the storage's server together. Each step waits until a power
+ * loss cannot take it any more, except in memory.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'

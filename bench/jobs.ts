@@ -1,4 +1,7 @@
-/** `npm run bench -- jobs`: what a job costs in the queue, and how many go through it when each step is synced, beside beanstalkd and BullMQ. */
+/**
+ * `npm run bench -- jobs`: what a job costs in the queue, and how many go through it when each step is synced, beside
+ * beanstalkd and BullMQ.
+ */
 import { benchOptions, printResults, type Result, Results, settleDisk, summary, wants } from './harness.ts'
 import { startJobs } from './job-subjects.ts'
 import type { JobWork } from './loads/jobs.ts'

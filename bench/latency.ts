@@ -1,4 +1,7 @@
-/** `npm run bench -- latency`: from produce to a long-polling consumer at 1,000 messages of 1 KiB a second, beside the limit. */
+/**
+ * `npm run bench -- latency`: from produce to a long-polling consumer at 1,000 messages of 1 KiB a second, beside the
+ * limit.
+ */
 import { runBeside } from './beside.ts'
 import { benchOptions } from './harness.ts'
 

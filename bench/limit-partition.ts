@@ -2,7 +2,10 @@
 import { closeSync, constants, fdatasync, openSync, readSync, rmSync, write, writev, writevSync } from 'node:fs'
 import { batchField, crcFits } from './wire.ts'
 
-/** How a group gets to the disk before it is answered: not at all, by the write itself (O_DSYNC), or by fdatasync after it. */
+/**
+ * How a group gets to the disk before it is answered: not at all, by the write itself (O_DSYNC), or by fdatasync after
+ * it.
+ */
 export type SyncKind = 'none' | 'dsync' | 'fdatasync'
 
 const preallocateBytes = 4 * 2 ** 20
@@ -56,7 +59,10 @@ export class Partition {
     this.#readFd = openSync(this.#path, 'r')
   }
 
-  /** Checks and stamps a batch and takes it into the open group: by copy, or by reference when its memory is kept until the write ends. Returns its base offset, or -1. */
+  /**
+   * Checks and stamps a batch and takes it into the open group: by copy, or by reference when its memory is kept until
+   * the write ends. Returns its base offset, or -1.
+   */
   append (batch: Buffer<ArrayBuffer>, keeps: boolean, lent: Buffer<ArrayBuffer>[]): number {
     if (!crcFits(batch)) return -1
     const baseOffset = this.end
@@ -94,7 +100,10 @@ export class Partition {
     return baseOffset
   }
 
-  /** Writes the open group with one call; `done` is called when readers may see it, at once unless each group is synced. Memory in `lent` is free after the last partition's. */
+  /**
+   * Writes the open group with one call; `done` is called when readers may see it, at once unless each group is synced.
+   * Memory in `lent` is free after the last partition's.
+   */
   flush (lent: Buffer<ArrayBuffer>[], done: () => void): void {
     const [parts, bytes, end, position] = [this.#parts, this.#groupBytes, this.end, this.#position]
     const start = position - bytes
@@ -132,7 +141,10 @@ export class Partition {
     })
   }
 
-  /** Reads from the batch that holds `offset` on into `target` at `at`; returns the bytes read. A batch larger than the room is cut. */
+  /**
+   * Reads from the batch that holds `offset` on into `target` at `at`; returns the bytes read. A batch larger than the
+   * room is cut.
+   */
   read (offset: number, target: Buffer, at: number, bytes: number): number {
     let [low, high] = [0, this.#batches - 1]
     while (low < high) {

@@ -1,4 +1,7 @@
-/** The answers of `limit.ts` that no measured path needs: what clients and Kafka's perf tools ask before and between their work. */
+/**
+ * The answers of `limit.ts` that no measured path needs: what clients and Kafka's perf tools ask before and between
+ * their work.
+ */
 import { apiKey, Reader, Writer } from './wire.ts'
 
 export interface Topics {

@@ -73,7 +73,10 @@ interface Waiting {
   due: boolean
 }
 
-/** The batches and answers of a loop turn, and the memory that its writes need; while one is being synced, the next forms. */
+/**
+ * The batches and answers of a loop turn, and the memory that its writes need; while one is being synced, the next
+ * forms.
+ */
 let dirty = new Set<Partition>()
 let responding: Connection[] = []
 let lent: Buffer<ArrayBuffer>[] = []
@@ -198,7 +201,9 @@ class Connection implements ConnectionLike {
     if (!this.#handle(frame, 4, this.#frameBytes, true)) pool.give(frame)
   }
 
-  /** Handles the request in `bytes` from `at` to `end`; returns whether its memory is kept until the group is written. */
+  /**
+   * Handles the request in `bytes` from `at` to `end`; returns whether its memory is kept until the group is written.
+   */
   #handle (bytes: Buffer<ArrayBuffer>, at: number, end: number, mayLend: boolean): boolean {
     if (this.#waiting !== undefined) {
       this.wake(true)
@@ -353,7 +358,10 @@ class Connection implements ConnectionLike {
     scheduleTurn()
   }
 
-  /** Takes the answers of the group that closes now. Unless groups are synced they are sent before new ones come, so their memory is used again. */
+  /**
+   * Takes the answers of the group that closes now. Unless groups are synced they are sent before new ones come, so
+   * their memory is used again.
+   */
   seal (): Buffer {
     this.#queued = false
     const responses = this.#out.subarray(0, this.#outEnd)

@@ -1,6 +1,7 @@
 /**
  * Append and read through the log on the real disk: `node bench/log.ts [--smoke] [--directory DIR]`.
- * One JSON line per case; CPU of this process, pool threads included, user and system apart. The checksum is of the bytes read back.
+ * One JSON line per case; CPU of this process, pool threads included, user and system apart. The checksum is of the
+ * bytes read back.
  */
 import fs from 'node:fs'
 import os from 'node:os'

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- ordered`: what order and deduplication cost a message, in CPU time of client and broker together. In each round, producers with and
- * without it send the same messages to one broker, one after the other. And what many message groups cost.
+ * `npm run bench -- ordered`: what order and deduplication cost a message, in CPU time of client and broker together.
+ * In each round, producers with and without it send the same messages to one broker, one after the other. And what many
+ * message groups cost.
  */
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -113,7 +114,9 @@ try {
 }
 if (table.length > 2) console.log(table.join('\n'))
 
-/** @returns also the bytes of ArrayBuffers in all threads of a broker that has started anew with what such a load left */
+/**
+ * @returns also the bytes of ArrayBuffers in all threads of a broker that has started anew with what such a load left
+ */
 async function afterRestart (load: Omit<GroupsLoad, 'port'>): Promise<GroupsCost & { readonly brokerBytes: number }> {
   const first = await startRingmq({ flush: 'os', threads: 1 })
   const cost = await runLoad<GroupsCost>('ordered-groups', { ...load, port: first.port }).finally(async () =>

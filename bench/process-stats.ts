@@ -27,7 +27,10 @@ export function cpuOfProcess (pid: number): Cpu {
   return cpuOf(readFileSync(`/proc/${pid}/stat`, 'latin1'))
 }
 
-/** Seconds for which the living threads of a process ran, user and system time together, as the scheduler counts them: in nanoseconds. */
+/**
+ * Seconds for which the living threads of a process ran, user and system time together, as the scheduler counts them:
+ * in nanoseconds.
+ */
 export function ranSeconds (pid: number): number {
   return readdirSync(`/proc/${pid}/task`).reduce(
     (sum, tid) => sum + Number(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'latin1').split(' ')[0]) / 1e9,
@@ -176,7 +179,10 @@ export interface Finished {
   readonly seconds: number
 }
 
-/** Runs a program to its end with bounded time and returns what it printed. @throws when it does not end with code 0 in time */
+/**
+ * Runs a program to its end with bounded time and returns what it printed. @throws when it does not end with code 0 in
+ * time
+ */
 export async function runProgram (
   command: string,
   args: readonly string[],

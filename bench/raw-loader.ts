@@ -43,7 +43,9 @@ export interface AppendOptions extends Target {
   /** Copies of a NATS stream; default 1. */
   readonly replicas?: number
   readonly recordsPerBatch?: number
-  /** The server gives the offset after the first record of the last batch as a partition's end, as Tansu in memory does. */
+  /**
+   * The server gives the offset after the first record of the last batch as a partition's end, as Tansu in memory does.
+   */
   readonly endsInLastBatch?: boolean
   readonly warmupRequests: number
   readonly requests: number

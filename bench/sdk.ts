@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- sdk`: what a message costs the process of a program that sends or reads it with our SDK, @platformatic/kafka and kafkajs. All of
- * them wait for all replicas, and use one broker, whose own cost does not count.
+ * `npm run bench -- sdk`: what a message costs the process of a program that sends or reads it with our SDK,
+ * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
+ * count.
  */
 import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'

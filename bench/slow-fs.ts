@@ -3,8 +3,8 @@
  * 50 ms more, as on a disk of that speed. They hold their slot of libuv's pool meanwhile, which is the danger: a timer
  * would not. The slot is held by reading a pipe into which the byte is put after the time.
  *
- * SLOW_FS_CONTROL names a file that holds the folder's name once it is known; until then nothing is slow. A second line may
- * say another number of milliseconds.
+ * SLOW_FS_CONTROL names a file that holds the folder's name once it is known; until then nothing is slow. A second line
+ * may say another number of milliseconds.
  */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'

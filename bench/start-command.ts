@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { projectRoot } from './harness.ts'
 
 /**
- * The words that start a broker as `npm start` does, without its own flags: what is tested and measured is what users run.
+ * The words that start a broker as `npm start` does, without its own flags: what is tested and measured is what users
+ * run.
  * @param root       the checkout
  * @param nodeFlags  more of Node's flags
  */

@@ -32,7 +32,10 @@ export async function answersKafka (port: number): Promise<boolean> {
 const dataRoot = join(peersRoot, 'data')
 let ownFolder: string | undefined
 
-/** A folder for a server's data, of this process alone; it is removed when the process ends, as are those of processes that were killed. */
+/**
+ * A folder for a server's data, of this process alone; it is removed when the process ends, as are those of processes
+ * that were killed.
+ */
 export function dataFolder (name: string): string {
   if (ownFolder === undefined) {
     const own = ownFolder = join(dataRoot, String(process.pid))

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- threads`: the same work with 1, 2 and 4 reactor threads, with and without addresses of their own, and 8 partitions. A
- * thread more is worth a core more only when the CPU that a request or a GB costs stays the same.
+ * `npm run bench -- threads`: the same work with 1, 2 and 4 reactor threads, with and without addresses of their own,
+ * and 8 partitions. A thread more is worth a core more only when the CPU that a request or a GB costs stays the same.
  */
 import type { Variant } from './addresses/broker.ts'
 import { benchOptions, figure, type Result, Results, settleDisk, summary, total, wants, warmMemory } from './harness.ts'

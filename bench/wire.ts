@@ -1,8 +1,8 @@
 /**
  * The few Kafka messages that the loaders send and `limit.ts` answers, written by hand and apart from src/protocol:
  * a load must not share a mistake, or a cost, with the broker it measures. Versions are the last before the flexible
- * encoding: ApiVersions 0, Metadata 4, CreateTopics 2, DeleteTopics 1, Produce 7, Fetch 4, ListOffsets 1, OffsetCommit 7, OffsetFetch 5,
- * FindCoordinator 1, IncrementalAlterConfigs 0.
+ * encoding: ApiVersions 0, Metadata 4, CreateTopics 2, DeleteTopics 1, Produce 7, Fetch 4, ListOffsets 1, OffsetCommit
+ * 7, OffsetFetch 5, FindCoordinator 1, IncrementalAlterConfigs 0.
  */
 import { crc32c } from '@node-rs/crc32'
 
@@ -217,7 +217,10 @@ export const batchField = {
   records: 61
 } as const
 
-/** A RecordBatch of `count` records of `valueBytes` random bytes each, with a right CRC; random so that nothing can profit from repetition. */
+/**
+ * A RecordBatch of `count` records of `valueBytes` random bytes each, with a right CRC; random so that nothing can
+ * profit from repetition.
+ */
 export function recordBatch (
   { count, valueBytes, timestamp, random }: {
     count: number

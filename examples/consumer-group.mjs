@@ -1,4 +1,5 @@
-// Two consumers of one group send mails: several at once, but those to one person in their order. Needs a broker on 127.0.0.1:9092: `node consumer-group.mjs`
+// Two consumers of one group send mails: several at once, but those to one person in their order. Needs a broker on
+// 127.0.0.1:9092: `node consumer-group.mjs`
 import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })

@@ -1,4 +1,5 @@
-// Tests a delay of 40 days in a moment: the broker runs in this process, and its date moves when the test says so. `node delayed-test.mjs`
+// Tests a delay of 40 days in a moment: the broker runs in this process, and its date moves when the test says so.
+// `node delayed-test.mjs`
 import assert from 'node:assert/strict'
 import { RingMQ, startBroker } from 'ringmq'
 

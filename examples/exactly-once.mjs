@@ -1,4 +1,5 @@
-// Reads orders and writes invoices, exactly one for each order, also if it fails in between. Needs a broker on 127.0.0.1:9092: `node exactly-once.mjs`
+// Reads orders and writes invoices, exactly one for each order, also if it fails in between. Needs a broker on
+// 127.0.0.1:9092: `node exactly-once.mjs`
 import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })

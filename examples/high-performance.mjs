@@ -1,4 +1,5 @@
-// Sends messages as fast as the broker takes them, in bounded memory. Needs a broker on 127.0.0.1:9092: `node high-performance.mjs`
+// Sends messages as fast as the broker takes them, in bounded memory. Needs a broker on 127.0.0.1:9092: `node
+// high-performance.mjs`
 import { RingMQ } from 'ringmq'
 
 const count = Number(process.env.COUNT ?? 200_000)

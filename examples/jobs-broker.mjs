@@ -1,4 +1,5 @@
-// Programs share the jobs in RingMQ's brokers, and each order is packed once. Needs a broker on 127.0.0.1:9092 (`npm start`): `node jobs-broker.mjs`
+// Programs share the jobs in RingMQ's brokers, and each order is packed once. Needs a broker on 127.0.0.1:9092 (`npm
+// start`): `node jobs-broker.mjs`
 import { BrokerStorage, JobQueue, Task } from 'ringmq/jobs'
 
 const brokers = process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'

@@ -1,4 +1,5 @@
-// Cancels orders that are not paid in time. Each order has a delayed job, and its payment deletes that: `node jobs-order-timeout.mjs`
+// Cancels orders that are not paid in time. Each order has a delayed job, and its payment deletes that: `node
+// jobs-order-timeout.mjs`
 import { JobQueue, Task } from 'ringmq/jobs'
 
 const queue = await new JobQueue().start()

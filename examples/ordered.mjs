@@ -1,4 +1,5 @@
-// Events of an order stay in the order in which they happened, and orders are spread over all partitions. Needs a broker on 127.0.0.1:9092: `node ordered.mjs`
+// Events of an order stay in the order in which they happened, and orders are spread over all partitions. Needs a
+// broker on 127.0.0.1:9092: `node ordered.mjs`
 import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })

@@ -1,4 +1,5 @@
-// Sends what transactions of a database have left in its outbox table, each message once. Needs a broker on 127.0.0.1:9092: `node outbox.mjs`
+// Sends what transactions of a database have left in its outbox table, each message once. Needs a broker on
+// 127.0.0.1:9092: `node outbox.mjs`
 import { DatabaseSync } from 'node:sqlite'
 import { RingMQ } from 'ringmq'
 

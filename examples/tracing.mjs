@@ -1,11 +1,13 @@
-// Follows an order through two topics with OpenTelemetry. Needs a broker on 127.0.0.1:9092, and the packages below: `node tracing.mjs`
+// Follows an order through two topics with OpenTelemetry. Needs a broker on 127.0.0.1:9092, and the packages below:
+// `node tracing.mjs`
 import { context, propagation, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { W3CTraceContextPropagator } from '@opentelemetry/core'
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { RingMQ } from 'ringmq'
 
-// An SDK that keeps the spans here. A program that sends them to a server has `new NodeSDK().start()` from @opentelemetry/sdk-node instead.
+// An SDK that keeps the spans here. A program that sends them to a server has `new NodeSDK().start()` from
+// @opentelemetry/sdk-node instead.
 const exporter = new InMemorySpanExporter()
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 propagation.setGlobalPropagator(new W3CTraceContextPropagator())

@@ -1,4 +1,5 @@
-// Sends a message exactly if an order is in the database, also if this program fails in between. Needs a broker on 127.0.0.1:9092: `node transactions.mjs`
+// Sends a message exactly if an order is in the database, also if this program fails in between. Needs a broker on
+// 127.0.0.1:9092: `node transactions.mjs`
 import { DatabaseSync } from 'node:sqlite'
 import { setTimeout } from 'node:timers/promises'
 import { RingMQ, TransactionState } from 'ringmq'

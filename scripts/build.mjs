@@ -1,4 +1,7 @@
-/** Compiles src into dist. It runs on any Node.js: npm calls it with the user's own when it installs the package from git. */
+/**
+ * Compiles src into dist. It runs on any Node.js: npm calls it with the user's own when it installs the package from
+ * git.
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 

@@ -1,4 +1,7 @@
-/** Everything that needs no running broker: types, format, lint, the tree's own rules, and the tables of the documentation. One line each. */
+/**
+ * Everything that needs no running broker: types, format, lint, the tree's own rules, and the tables of the
+ * documentation. One line each.
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 

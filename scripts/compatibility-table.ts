@@ -1,4 +1,7 @@
-/** Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run test:clients:record` has seen. */
+/**
+ * Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run test:clients:record`
+ * has seen.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { type Recorded, readRecorded } from '../test/clients/compatibility/recorded.ts'

@@ -1,4 +1,7 @@
-/** Writes the tables of settings into docs/reference/configuration.md, between their marks, from the settings themselves. */
+/**
+ * Writes the tables of settings into docs/reference/configuration.md, between their marks, from the settings
+ * themselves.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { settingFlag, settingNames, settings, settingVariable } from '../src/base/config/config.ts'

@@ -9,5 +9,6 @@ if (major < 24 || (major === 24 && minor < 6)) {
   process.exit(1)
 }
 
-// Before the first .ts file is loaded: from the second start on no types are stripped, and the stripper is not even loaded.
+// Before the first .ts file is loaded: from the second start on no types are stripped, and the stripper is not even
+// loaded.
 require('node:module').enableCompileCache()

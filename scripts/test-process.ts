@@ -130,8 +130,8 @@ export class TestProcess {
   }
 
   /**
-   * Counts the assertions of `parser` and of the subtests in it. A subtest's own closing line counts only when it failed
-   * without a failure inside: a crash, a timeout, a wrong plan.
+   * Counts the assertions of `parser` and of the subtests in it. A subtest's own closing line counts only when it
+   * failed without a failure inside: a crash, a timeout, a wrong plan.
    */
   #watch (parser: Parser, path: readonly string[]): void {
     const { count } = this

@@ -1,4 +1,7 @@
-/** The tree's own rules: who may import whom, where each package and each source of chance lives, and what must not be in any file. */
+/**
+ * The tree's own rules: who may import whom, where each package and each source of chance lives, and what must not be
+ * in any file.
+ */
 import { execFileSync } from 'node:child_process'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -7,7 +10,10 @@ import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '..'))
 
-/** Folders that a folder of src may import from, besides itself. Files right under src, in src/broker and in src/cli may import anything. */
+/**
+ * Folders that a folder of src may import from, besides itself. Files right under src, in src/broker and in src/cli may
+ * import anything.
+ */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   record: ['base'],
@@ -29,7 +35,10 @@ const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.t
 /** What Raft groups say to each other, and how that looks in a frame: the links between brokers carry it. */
 const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
 
-/** The metrics page reads the offsets of other brokers' partitions as a client does. No other file of src/net uses the client. */
+/**
+ * The metrics page reads the offsets of other brokers' partitions as a client does. No other file of src/net uses the
+ * client.
+ */
 const remoteOffsets = {
   path: 'src/net/http/partition-ranges.ts',
   imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
@@ -69,7 +78,10 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/net/peers/': ['src/broker/']
 }
 
-/** The only places of each package and builtin: a file, or a folder that ends with a slash. Builtins that are not named here may be used anywhere. */
+/**
+ * The only places of each package and builtin: a file, or a folder that ends with a slash. Builtins that are not named
+ * here may be used anywhere.
+ */
 const homes: Readonly<Record<string, readonly string[]>> = {
   piscina: ['src/runtime/offload.ts'],
   comlink: ['src/runtime/thread.ts'],

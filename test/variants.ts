@@ -1,7 +1,7 @@
 /**
- * Loads folders of src again with small changes to their text: a planted bug, or a smaller bound. Each variant is a set of modules of
- * its own, so several live beside each other in one process. What is private becomes public, so that objects can be
- * copied and compared; nothing else changes.
+ * Loads folders of src again with small changes to their text: a planted bug, or a smaller bound. Each variant is a set
+ * of modules of its own, so several live beside each other in one process. What is private becomes public, so that
+ * objects can be copied and compared; nothing else changes.
  */
 import { registerHooks } from 'node:module'
 

@@ -57,7 +57,10 @@ export class Broker {
     await this.#subject.stop()
   }
 
-  /** Clients with large batches send too few requests to get the broker's code compiled, so many small requests come first. */
+  /**
+   * Clients with large batches send too few requests to get the broker's code compiled, so many small requests come
+   * first.
+   */
   async warm (producers: readonly Producer[]): Promise<void> {
     const { port, server } = this.#subject
     await runLoad({

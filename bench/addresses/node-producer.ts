@@ -1,6 +1,7 @@
 /**
- * A producer of a Node.js library in a process of its own: `node bench/addresses/node-producer.ts '{"library":"kafkajs",…}'`. Each call spreads its
- * messages over all partitions. It prints the seconds that all calls took.
+ * A producer of a Node.js library in a process of its own: `node bench/addresses/node-producer.ts
+ * '{"library":"kafkajs",…}'`. Each call spreads its messages over all partitions. It prints the seconds that all calls
+ * took.
  */
 export interface NodeLoad {
   readonly library: 'kafkajs' | 'platformatic'

@@ -1,7 +1,7 @@
 /**
- * How long nothing is acknowledged when the leader of a partition is lost, or leaves in order: one record after the other is
- * produced with acks=all, each tried for 200 ms at whoever is said to lead, and the gap between two successes is the figure.
- * What was acknowledged is read and checked at the end.
+ * How long nothing is acknowledged when the leader of a partition is lost, or leaves in order: one record after the
+ * other is produced with acks=all, each tried for 200 ms at whoever is said to lead, and the gap between two successes
+ * is the figure. What was acknowledged is read and checked at the end.
  */
 import { seededRandom } from '../../src/base/prng.ts'
 import { check } from '../../test/cluster/checker.ts'
@@ -127,7 +127,10 @@ async function moved ({ pulse }: Pick<RawProducer, 'pulse'>, more: number): Prom
   }
 }
 
-/** Kills the broker that leads most of many partitions. Figures: until every partition has a leader again, and takes a record. */
+/**
+ * Kills the broker that leads most of many partitions. Figures: until every partition has a leader again, and takes a
+ * record.
+ */
 export async function electionStorm (subject: ClusterSubject, partitions: number): Promise<Values> {
   const { addresses } = subject
   const client = new ClusterClient({ addresses, answerMs: longWaitMs })

@@ -1,6 +1,7 @@
 /**
- * Figures of clusters, one JSON line each in bench/out/cluster.jsonl. A line is taken again as long as it is of the same machine,
- * settings and version: of RingMQ that is the commit, so that figures of Kafka and NATS are measured once for a machine.
+ * Figures of clusters, one JSON line each in bench/out/cluster.jsonl. A line is taken again as long as it is of the
+ * same machine, settings and version: of RingMQ that is the commit, so that figures of Kafka and NATS are measured once
+ * for a machine.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
@@ -84,7 +85,10 @@ function keyOf ({ row, server, version, machine, settings, round }: Omit<FigureL
   ])
 }
 
-/** A line for each row and figure, a column for each server and flush; the middle of the rounds, and how far they lie apart. */
+/**
+ * A line for each row and figure, a column for each server and flush; the middle of the rounds, and how far they lie
+ * apart.
+ */
 export function markdownTable (lines: readonly FigureLine[]): string {
   const columns = [...new Set(lines.map(columnOf))].toSorted()
   const table = [`| row | figure | ${columns.join(' | ')} |`, `|${'---|'.repeat(columns.length + 2)}`]

@@ -1,4 +1,7 @@
-/** Consumer groups in a cluster: how long nobody can commit when their coordinator is killed, how long a rebalance takes, and what groups cost that only say that they live. */
+/**
+ * Consumer groups in a cluster: how long nobody can commit when their coordinator is killed, how long a rebalance
+ * takes, and what groups cost that only say that they live.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
@@ -33,7 +36,10 @@ function throwFaults (members: readonly GroupMember[]): void {
   if (faults.length > 0) throw new Error([...new Set(faults)].join('\n'))
 }
 
-/** Kills the coordinator's broker `times` times while three members commit. The figure is the gap of the member that waited longest. */
+/**
+ * Kills the coordinator's broker `times` times while three members commit. The figure is the gap of the member that
+ * waited longest.
+ */
 export async function groupFailover (subject: ClusterSubject, times: number): Promise<Values> {
   const { addresses } = subject
   const client = new ClusterClient({ addresses, answerMs: longWaitMs })
@@ -77,7 +83,10 @@ export async function groupFailover (subject: ClusterSubject, times: number): Pr
   }
 }
 
-/** A ninth member joins eight, and leaves again, `times` times. The figure is how long it takes until all have their new assignment. */
+/**
+ * A ninth member joins eight, and leaves again, `times` times. The figure is how long it takes until all have their new
+ * assignment.
+ */
 export async function rebalance (subject: ClusterSubject, partitions: number, times: number): Promise<Values> {
   const { addresses } = subject
   const client = new ClusterClient({ addresses, answerMs: longWaitMs })
@@ -135,7 +144,10 @@ export async function rebalance (subject: ClusterSubject, partitions: number, ti
 const groupsOfConnection = 40
 const heartbeatMs = 3000
 
-/** Groups with one member each, which heartbeat every 3 s as clients do. The figures are what the brokers use with and without them. */
+/**
+ * Groups with one member each, which heartbeat every 3 s as clients do. The figures are what the brokers use with and
+ * without them.
+ */
 export async function idleGroups (subject: ClusterSubject, count: number, seconds: number): Promise<Values> {
   const { addresses } = subject
   const client = new ClusterClient({ addresses, answerMs: longWaitMs })

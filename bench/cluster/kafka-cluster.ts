@@ -1,4 +1,7 @@
-/** Three Apache Kafka nodes on the loopback, each broker and controller in one process (KRaft), with the heap and flags of its own start script. */
+/**
+ * Three Apache Kafka nodes on the loopback, each broker and controller in one process (KRaft), with the heap and flags
+ * of its own start script.
+ */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { metadata } from '../../src/protocol/apis/metadata.ts'

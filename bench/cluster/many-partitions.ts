@@ -1,4 +1,7 @@
-/** What many partitions of three copies cost when nothing happens, and how long they take to make; and whether leaders stay under full load. */
+/**
+ * What many partitions of three copies cost when nothing happens, and how long they take to make; and whether leaders
+ * stay under full load.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterClient, type Metadata } from '../../test/cluster/cluster-client.ts'
 import { runKafkaTool } from '../peers/kafka.ts'

@@ -1,4 +1,7 @@
-/** Throughput and what it costs over all three servers: 1 KiB records in batches, three copies, two of them in sync before the answer. */
+/**
+ * Throughput and what it costs over all three servers: 1 KiB records in batches, three copies, two of them in sync
+ * before the answer.
+ */
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'
 import { settleDisk, warmMemory } from '../harness.ts'

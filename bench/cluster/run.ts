@@ -1,7 +1,7 @@
 /**
- * `npm run bench:cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three servers on one machine, RingMQ
- * beside Kafka and, for throughput, NATS. Servers are measured one after the other, each warmed first; figures of the others
- * are kept for the machine (bench/cluster/figures.ts).
+ * `npm run bench:cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
+ * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
+ * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts).
  */
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -75,7 +75,8 @@ const rows: readonly Row[] = [
     ],
     settings: produceSettings,
     rounds: roundsOf(5),
-    // V8 and Java compile what runs often, on threads of their own: both are given the time to finish, which takes Java far longer.
+    // V8 and Java compile what runs often, on threads of their own: both are given the time to finish, which takes Java
+    // far longer.
     warm: async subject =>
       await produceOnce(subject, { ...produceSettings, messages: size(warmMessages[subject.name], 2000) }, false),
     run: async subject => await produceOnce(subject, produceSettings, !smoke)

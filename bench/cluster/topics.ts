@@ -32,7 +32,10 @@ export async function wholeTopic (
   })
 }
 
-/** Makes one and waits until it is whole. @returns after how many ms every partition had a leader in the eyes of every broker */
+/**
+ * Makes one and waits until it is whole. @returns after how many ms every partition had a leader in the eyes of every
+ * broker
+ */
 export async function topicWithThree (
   client: ClusterClient,
   addresses: readonly string[],

@@ -1,4 +1,7 @@
-/** BullMQ on Redis, whose log is never synced. Its package is no dependency of this project: it is installed beside the other peers at the first use. */
+/**
+ * BullMQ on Redis, whose log is never synced. Its package is no dependency of this project: it is installed beside the
+ * other peers at the first use.
+ */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** A server that delays messages, as the rows see it. Messages are known by their marks: whole numbers that stand in their values. */
+/**
+ * A server that delays messages, as the rows see it. Messages are known by their marks: whole numbers that stand in
+ * their values.
+ */
 import type { Server } from '../process-stats.ts'
 
 export const serverNames = ['ringmq', 'beanstalkd', 'bullmq'] as const
@@ -22,8 +25,8 @@ export interface DelayedQueue {
   readonly putMessages: number
   readonly putsMax: number
   /**
-   * Stores the messages `first` to `first + count - 1`. `dues` has the time at which each is due, in milliseconds since 1970; a server that
-   * cannot be told the exact time sets it to what it was told.
+   * Stores the messages `first` to `first + count - 1`. `dues` has the time at which each is due, in milliseconds since
+   * 1970; a server that cannot be told the exact time sets it to what it was told.
    * @returns their ids, once they are stored
    */
   put(first: number, count: number, dues: Float64Array): Promise<readonly MessageId[]>

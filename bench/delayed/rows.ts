@@ -1,4 +1,6 @@
-/** The rows of the bench of delayed messages: what work is done, and which figures count. All times are the client's. */
+/**
+ * The rows of the bench of delayed messages: what work is done, and which figures count. All times are the client's.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles } from '../harness.ts'
 import { runLoad } from '../raw-loader.ts'
@@ -39,7 +41,9 @@ class Arrivals {
     this.count++
   }
 
-  /** Resolves when the first `messages` are here. @throws when some are missing after ten minutes, or some came twice */
+  /**
+   * Resolves when the first `messages` are here. @throws when some are missing after ten minutes, or some came twice
+   */
   async all (messages = this.at.length): Promise<void> {
     const deadline = performance.now() + 1000 * secondsMax
     while (this.count < messages && performance.now() < deadline) await sleep(5)
@@ -67,7 +71,10 @@ async function cpuSecondsOf (queue: DelayedQueue, work: () => Promise<void>): Pr
   return user + system
 }
 
-/** Messages leave at a steady rate, each with the same delay, which is longer than all of that takes. All of it is done once before it counts: a compiler may have to warm up. */
+/**
+ * Messages leave at a steady rate, each with the same delay, which is longer than all of that takes. All of it is done
+ * once before it counts: a compiler may have to warm up.
+ */
 function lateness (messages: number, perSecond: number): Row {
   return {
     name: `lateness-${messages / 1000}k`,

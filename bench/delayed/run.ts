@@ -1,6 +1,7 @@
 /**
- * `npm run bench:delayed [-- --rows R,… --servers S,… --rounds N --share 0.1 --partitions N --node-options O --smoke]`: delayed messages in RingMQ
- * beside beanstalkd and BullMQ, each started for its row, on the loopback and one disk. None of them syncs. One JSON line for each row and server.
+ * `npm run bench:delayed [-- --rows R,… --servers S,… --rounds N --share 0.1 --partitions N --node-options O --smoke]`:
+ * delayed messages in RingMQ beside beanstalkd and BullMQ, each started for its row, on the loopback and one disk. None
+ * of them syncs. One JSON line for each row and server.
  */
 import { availableParallelism, cpus } from 'node:os'
 import { benchOptions, currentCommit, wants } from '../harness.ts'

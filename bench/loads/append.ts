@@ -1,6 +1,7 @@
 /**
  * The load of append requests: many connections, some requests in flight on each, every request's bytes built before.
- * All requests that a read's answers make room for leave in one write, so that the loader costs less than what it loads.
+ * All requests that a read's answers make room for leave in one write, so that the loader costs less than what it
+ * loads.
  */
 import { connect, type Socket } from 'node:net'
 import { percentiles, type Percentiles } from '../harness.ts'
@@ -20,7 +21,10 @@ export interface AppendProtocol {
   readonly refused?: number
   /** Prepares frame `index` to be sent as this connection's request number `sequence`. */
   stamp(index: number, sequence: number): void
-  /** Checks the answer at `at`; returns where it ends, or -1 when more bytes are needed. @throws when it is not the right one */
+  /**
+   * Checks the answer at `at`; returns where it ends, or -1 when more bytes are needed. @throws when it is not the
+   * right one
+   */
   parse(bytes: Buffer, at: number, end: number): number
 }
 

@@ -1,4 +1,7 @@
-/** The same work with BullMQ's own client: all its queue's commands go over one connection, and its worker has many jobs at a time. */
+/**
+ * The same work with BullMQ's own client: all its queue's commands go over one connection, and its worker has many jobs
+ * at a time.
+ */
 import { loadBullmq } from '../delayed/bullmq.ts'
 import type { JobLoad } from './jobs.ts'
 import { type Observed, observe } from './observe.ts'

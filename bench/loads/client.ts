@@ -41,7 +41,10 @@ export class Client {
     return new Client(socket)
   }
 
-  /** Sends a frame and returns a reader after the correlation id of its answer. @throws after 40 s, or when the connection ends */
+  /**
+   * Sends a frame and returns a reader after the correlation id of its answer. @throws after 40 s, or when the
+   * connection ends
+   */
   async call (frame: Uint8Array): Promise<Reader> {
     let timer: NodeJS.Timeout | undefined
     try {

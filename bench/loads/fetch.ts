@@ -1,4 +1,7 @@
-/** Reads partitions from start to end by plain fetch requests, checks that offsets follow each other and that every CRC is right. */
+/**
+ * Reads partitions from start to end by plain fetch requests, checks that offsets follow each other and that every CRC
+ * is right.
+ */
 import { connect, type Socket } from 'node:net'
 import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../process-stats.ts'
 import { percentiles, type Percentiles } from '../harness.ts'

@@ -40,7 +40,9 @@ function request (code: number, ...parts: readonly Uint8Array[]): Buffer {
 
 const login = request(command.login, name(iggyUser.name), name(iggyUser.password), uint32(0), uint32(0))
 
-/** Connects, logs in, sends one request and returns the payload of its answer. @throws on an error status, or after 30 s */
+/**
+ * Connects, logs in, sends one request and returns the payload of its answer. @throws on an error status, or after 30 s
+ */
 async function call (port: number, frame: Buffer): Promise<Buffer> {
   const socket = connect(port, '127.0.0.1')
   socket.setTimeout(30_000, () => socket.destroy(new Error('no answer within 30 s')))
@@ -97,7 +99,10 @@ export async function deleteIggyTopic (port: number, { streamId }: IggyTopic): P
   await call(port, request(command.deleteStream, byNumber(streamId)))
 }
 
-/** SendMessages to partition 0. A request that names its partition lets the server move the connection to that partition's thread. */
+/**
+ * SendMessages to partition 0. A request that names its partition lets the server move the connection to that
+ * partition's thread.
+ */
 export function sendMessagesRequest ({ streamId, topicId }: IggyTopic, value: Uint8Array, count: number): Buffer {
   const metadata = Buffer.concat([byNumber(streamId), byNumber(topicId), Buffer.of(2, 4), uint32(0), uint32(count)])
   const messageBytes = messageField.payload + value.length

@@ -1,6 +1,6 @@
 /**
- * Jobs over beanstalkd's protocol: many connections, each with one command under way. Each job has a number in its body, and must come to one
- * worker once.
+ * Jobs over beanstalkd's protocol: many connections, each with one command under way. Each job has a number in its
+ * body, and must come to one worker once.
  */
 import { connect, type Socket } from 'node:net'
 import { type Observed, observe } from './observe.ts'
@@ -144,7 +144,10 @@ class Connection {
     this.begin()
   }
 
-  /** @returns the id that the answer names, 0 if it names none, -1 if it is not complete. @throws when it is not the right one */
+  /**
+   * @returns the id that the answer names, 0 if it names none, -1 if it is not complete. @throws when it is not the
+   *   right one
+   */
   #take (response: Buffer): number {
     const end = response.indexOf(lineEnd)
     if (end === -1) return -1

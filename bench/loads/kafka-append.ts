@@ -49,7 +49,8 @@ export interface Share {
 }
 
 /**
- * Spreads partitions over connections, each to where the leaders are. With many connections each has one partition, with few each goes round its part.
+ * Spreads partitions over connections, each to where the leaders are. With many connections each has one partition,
+ * with few each goes round its part.
  * @param ports  of the leaders, by partition
  */
 export function sharesOf (ports: readonly number[], connections: number): Share[] {
@@ -63,7 +64,10 @@ export function sharesOf (ports: readonly number[], connections: number): Share[
   })
 }
 
-/** NOT_LEADER_OR_FOLLOWER: the partition is on its way to another thread, clients try again. A few are counted, many are a failure. */
+/**
+ * NOT_LEADER_OR_FOLLOWER: the partition is on its way to another thread, clients try again. A few are counted, many are
+ * a failure.
+ */
 const notLeader = 6
 const rejectedMax = 10_000
 

@@ -1,4 +1,7 @@
-/** OffsetCommit requests of one partition each, every connection with a group of its own; and the proof that each group holds what it committed last. */
+/**
+ * OffsetCommit requests of one partition each, every connection with a group of its own; and the proof that each group
+ * holds what it committed last.
+ */
 import { correlationAt, offsetCommitRequest } from '../wire.ts'
 import type { AppendProtocol } from './append.ts'
 import type { Client } from './client.ts'

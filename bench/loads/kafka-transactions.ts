@@ -1,6 +1,7 @@
 /**
- * Producers that commit one transaction after the other, as clients of version 2 do: Produce 12 makes the partitions take part, EndTxn 5 brings
- * the next epoch. Each has a connection and a transactional id of its own, and one request in flight.
+ * Producers that commit one transaction after the other, as clients of version 2 do: Produce 12 makes the partitions
+ * take part, EndTxn 5 brings the next epoch. Each has a connection and a transactional id of its own, and one request
+ * in flight.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles, type Percentiles } from '../harness.ts'
@@ -29,8 +30,8 @@ export interface TransactionOutcome extends Observed {
 
 const transactionalFlag = 0x10
 /**
- * What clients answer by sending the same again: the markers of the last transaction are not everywhere yet (51), or the partition or the
- * coordinator is on its way to another thread (6, 16).
+ * What clients answer by sending the same again: the markers of the last transaction are not everywhere yet (51), or
+ * the partition or the coordinator is on its way to another thread (6, 16).
  */
 const passing: ReadonlySet<number> = new Set([51, 6, 16])
 const pauseMs = 1

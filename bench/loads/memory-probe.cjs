@@ -1,5 +1,6 @@
 'use strict'
-// Loaded into each thread of a process by NODE_OPTIONS: writes to MEMORY_PROBE/THREAD, every two seconds, how many bytes its ArrayBuffers have.
+// Loaded into each thread of a process by NODE_OPTIONS: writes to MEMORY_PROBE/THREAD, every two seconds, how many
+// bytes its ArrayBuffers have.
 const { writeFileSync } = require('node:fs')
 const { join } = require('node:path')
 const { setFlagsFromString } = require('node:v8')

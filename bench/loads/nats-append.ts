@@ -58,7 +58,8 @@ export class NatsAppend implements AppendProtocol {
       const headEnd = bytes.indexOf(lineFeed, at) + 1
       if (headEnd === 0 || headEnd > end) return -1
       const first = bytes[at]!
-      // Between answers: PING once in a while, INFO when the server has news. A load ends before a missing PONG matters.
+      // Between answers: PING once in a while, INFO when the server has news. A load ends before a missing PONG
+      // matters.
       if (first === 0x50 || first === 0x49) {
         at = headEnd
         if (at >= end) return -1

@@ -1,6 +1,7 @@
 /**
- * A client that knows the partitions of many message groups: `node --expose-gc bench/loads/ordered-groups.ts '{"port":9092,"topics":200,"groups":100000}'`.
- * It prints what the groups cost this process. The broker is to be looked at from outside.
+ * A client that knows the partitions of many message groups: `node --expose-gc bench/loads/ordered-groups.ts
+ * '{"port":9092,"topics":200,"groups":100000}'`. It prints what the groups cost this process. The broker is to be
+ * looked at from outside.
  */
 import { setTimeout } from 'node:timers/promises'
 import { Cluster } from '../../src/client/cluster/cluster.ts'

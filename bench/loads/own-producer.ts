@@ -1,6 +1,7 @@
 /**
- * A producer of our SDK at work, in a process of its own: `node bench/loads/own-producer.ts '{"topic":"orders",…}'`. It sends twice, first a part of
- * the messages to warm up, and prints what the second time cost this process and the broker, all their threads.
+ * A producer of our SDK at work, in a process of its own: `node bench/loads/own-producer.ts '{"topic":"orders",…}'`. It
+ * sends twice, first a part of the messages to warm up, and prints what the second time cost this process and the
+ * broker, all their threads.
  */
 import { type Producer, RingMQ } from '../../src/index.ts'
 import { type Cpu, cpuOfProcess, cpuSince } from '../process-stats.ts'

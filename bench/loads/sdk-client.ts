@@ -1,6 +1,7 @@
 /**
- * One client library at work, in a process of its own: `node bench/loads/sdk-client.ts '{"client":"ringmq","work":"produce",…}'`. It does the work
- * twice, first a part of it to warm up, and prints what the second time cost this process, all its threads.
+ * One client library at work, in a process of its own: `node bench/loads/sdk-client.ts
+ * '{"client":"ringmq","work":"produce",…}'`. It does the work twice, first a part of it to warm up, and prints what the
+ * second time cost this process, all its threads.
  */
 import { Consumer, MessagesStreamModes, Producer } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'

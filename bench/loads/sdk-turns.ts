@@ -1,4 +1,7 @@
-/** The SDK of one checkout in a process of its own, for `bench/compare-sdk.ts`: each request of the parent is one turn of work. */
+/**
+ * The SDK of one checkout in a process of its own, for `bench/compare-sdk.ts`: each request of the parent is one turn
+ * of work.
+ */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { RingMQ } from '../../src/index.ts'
@@ -32,7 +35,9 @@ function sending ({ messages, valueBytes }: SdkTurns, call: (values: readonly Bu
     }))
 }
 
-/** @param consume  passes the number of messages to `took`, and awaits the result, which is a promise between two turns */
+/**
+ * @param consume  passes the number of messages to `took`, and awaits the result, which is a promise between two turns
+ */
 function reading (
   { messages }: SdkTurns,
   consume: (took: (count: number) => Promise<void> | undefined) => Promise<void>

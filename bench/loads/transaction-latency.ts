@@ -1,6 +1,6 @@
 /**
- * From the first byte of a transaction to the read that brings its messages: one producer commits at a steady rate, and a consumer of what is
- * committed waits on another connection. Both are in this process, so there is one clock.
+ * From the first byte of a transaction to the read that brings its messages: one producer commits at a steady rate, and
+ * a consumer of what is committed waits on another connection. Both are in this process, so there is one clock.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentiles, type Percentiles } from '../harness.ts'

@@ -1,4 +1,7 @@
-/** The clients that users have, as loads: Kafka's perf tools and franz-go. Each measures the server's CPU around its run. */
+/**
+ * The clients that users have, as loads: Kafka's perf tools and franz-go. Each measures the server's CPU around its
+ * run.
+ */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Checksum, type Measurement, peersRoot } from '../harness.ts'
@@ -61,7 +64,8 @@ export async function javaProduce (load: ClientLoad): Promise<Measurement> {
       '--command-property',
       'acks=all'
     ], { withinMs })
-    // "N records sent, R records/sec (X MB/sec), … ms avg latency, … ms max latency, A ms 50th, B ms 95th, C ms 99th, D ms 99.9th."
+    // "N records sent, R records/sec (X MB/sec), … ms avg latency, … ms max latency, A ms 50th, B ms 95th, C ms 99th, D
+    // ms 99.9th."
     const last =
       /(\d+) records sent, ([\d.]+) records\/sec.* (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99\.9th/.exec(
         stdout

@@ -1,4 +1,7 @@
-/** The servers of a comparison, started when a row first needs them and ended when it is over. Kafka stays, once it is warm. */
+/**
+ * The servers of a comparison, started when a row first needs them and ended when it is over. Kafka stays, once it is
+ * warm.
+ */
 import { rmSync } from 'node:fs'
 import {
   answersKafka,

@@ -32,7 +32,8 @@ export async function startIggy (flush: Flush | 'memory'): Promise<Subject> {
     IGGY_ROOT_USERNAME: iggyUser.name,
     IGGY_ROOT_PASSWORD: iggyUser.password,
     IGGY_TCP_ADDRESS: `127.0.0.1:${port}`,
-    // Iggy sets nodelay only together with the sizes of the socket's buffers. Its 100 KB would be less than the kernel gives the others.
+    // Iggy sets nodelay only together with the sizes of the socket's buffers. Its 100 KB would be less than the kernel
+    // gives the others.
     IGGY_TCP_SOCKET_OVERRIDE_DEFAULTS: 'true',
     IGGY_TCP_SOCKET_NODELAY: 'true',
     IGGY_TCP_SOCKET_RECV_BUFFER_SIZE: '4 MiB',

@@ -1,6 +1,6 @@
 /**
- * Starts a peer that reads its settings from the environment and from the nearest `.env` file. It sees only the variables
- * that the bench names, so that no setting of the user's opens a listener or turns telemetry on.
+ * Starts a peer that reads its settings from the environment and from the nearest `.env` file. It sees only the
+ * variables that the bench names, so that no setting of the user's opens a listener or turns telemetry on.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -117,7 +117,10 @@ export interface KafkaOptions {
   readonly answers?: (port: number) => Promise<boolean>
   /** Default 1 GB, as in Kafka's own start script. */
   readonly heapMegabytes?: number
-  /** Further lines for server.properties; by default the space of a deleted topic comes back at once, as the runs of a table write tens of GB. */
+  /**
+   * Further lines for server.properties; by default the space of a deleted topic comes back at once, as the runs of a
+   * table write tens of GB.
+   */
   readonly settings?: readonly string[]
 }
 

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:peers [-- CASE… --rows R,… --rounds N --servers S,… --again --smoke]`: the same clients against Apache Kafka,
- * Redis, NATS, Apache Iggy, Tansu, the limit and RingMQ, all on the loopback and one disk. Servers take turns within each round,
- * so that whatever else the machine does meets all of them; each figure is the median of the rounds.
+ * `npm run bench:peers [-- CASE… --rows R,… --rounds N --servers S,… --again --smoke]`: the same clients against Apache
+ * Kafka, Redis, NATS, Apache Iggy, Tansu, the limit and RingMQ, all on the loopback and one disk. Servers take turns
+ * within each round, so that whatever else the machine does meets all of them; each figure is the median of the rounds.
  * A CASE such as `64x1` (connections × requests in flight) chooses among the cases of the one-record rows.
  */
 import { benchOptions, type Result, Results, settleDisk, wants, warmMemory } from '../harness.ts'
@@ -53,7 +53,9 @@ async function measure (work: Case, contestant: Contestant, number: number): Pro
   )
 }
 
-/** All rounds of one case. A peer that fails is left out of the remaining rounds. @throws when RingMQ or the limit fails */
+/**
+ * All rounds of one case. A peer that fails is left out of the remaining rounds. @throws when RingMQ or the limit fails
+ */
 async function runCase (work: Case): Promise<Map<string, Result[]>> {
   const byContestant = new Map<string, Result[]>()
   const failed = new Set<Contestant>()

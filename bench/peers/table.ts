@@ -1,4 +1,7 @@
-/** Results as the tables of docs/reference/performance.md: servers beside each other, and what ours costs against each of the others. */
+/**
+ * Results as the tables of docs/reference/performance.md: servers beside each other, and what ours costs against each
+ * of the others.
+ */
 import { figure, type Result } from '../harness.ts'
 import { type Contestant, isOurs, labelOf, type ServerName } from './contestants.ts'
 import type { Case, Metric } from './rows.ts'

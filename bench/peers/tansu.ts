@@ -1,4 +1,7 @@
-/** Tansu, a broker of Kafka's protocol, built by Cargo from its crate: an optional peer, left out where Cargo cannot build it. */
+/**
+ * Tansu, a broker of Kafka's protocol, built by Cargo from its crate: an optional peer, left out where Cargo cannot
+ * build it.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePort } from '../../test/ports.ts'
@@ -14,8 +17,8 @@ const program = join(root, 'bin', 'tansu')
 const engines = { sqlite: 'sqlite://tansu.db', memory: 'memory://tansu/' } as const
 
 /**
- * `sqlite` commits each batch to SQLite's write-ahead log before the answer and syncs at checkpoints only, which is `os`.
- * Tansu fixes `synchronous = normal` in its code, so it has no `always`. `memory` writes nothing.
+ * `sqlite` commits each batch to SQLite's write-ahead log before the answer and syncs at checkpoints only, which is
+ * `os`. Tansu fixes `synchronous = normal` in its code, so it has no `always`. `memory` writes nothing.
  * @param mayBuild  whether a missing program is built, which takes many minutes
  */
 export async function startTansu (engine: keyof typeof engines, mayBuild: boolean): Promise<Subject> {

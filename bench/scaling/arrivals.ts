@@ -1,6 +1,6 @@
 /**
- * Requests arrive at threads that have a core each, in virtual time. A thread takes all that has arrived in one turn, so a busy one shares its
- * turns and writes among many requests, as a real one does.
+ * Requests arrive at threads that have a core each, in virtual time. A thread takes all that has arrived in one turn,
+ * so a busy one shares its turns and writes among many requests, as a real one does.
  *
  * ```
  *  client --> the connection's thread --hop--> the partition's thread

@@ -4,7 +4,8 @@ import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:9092' })
 
-// close() lets the running handlers finish and send, commits their offsets, and leaves the group. Then the process ends.
+// close() lets the running handlers finish and send, commits their offsets, and leaves the group. Then the process
+// ends.
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
 console.log('ready')
 

@@ -1,4 +1,6 @@
-/** A client whose calls block: each runs the simulation until its response is there, so the workload reads as a script. */
+/**
+ * A client whose calls block: each runs the simulation until its response is there, so the workload reads as a script.
+ */
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

@@ -1,4 +1,7 @@
-/** `npm run test:ageing -- [--brokers 3] [--segment-bytes N] [--files WEEK] [--trace SECOND]`: prints a line for each week. */
+/**
+ * `npm run test:ageing -- [--brokers 3] [--segment-bytes N] [--files WEEK] [--trace SECOND]`: prints a line for each
+ * week.
+ */
 import { parseArgs } from 'node:util'
 import { formatBytes } from '../../src/base/text/units.ts'
 import { fromLoop } from '../sim/microtasks.ts'

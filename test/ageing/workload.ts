@@ -66,7 +66,9 @@ export class Workload {
     return retained.reduce((sum, { bytes }) => sum + bytes, 3 * waitingCount * valueBytes)
   }
 
-  /** Stores the delayed messages, half messages and jobs that wait for so long. Returns a function that collects them. */
+  /**
+   * Stores the delayed messages, half messages and jobs that wait for so long. Returns a function that collects them.
+   */
   leaveWaiting (waitMs: number): () => { readonly stored: string[], readonly found: string[] } {
     const [delayed, halves, jobs] = [this.#values(waitingCount), this.#values(waitingCount), this.#values(waitingCount)]
     this.#delay(delayed, waitMs)

@@ -1,4 +1,7 @@
-/** The model of more threads: its costs are those that made the samples, and its predictions are right where arithmetic knows them. */
+/**
+ * The model of more threads: its costs are those that made the samples, and its predictions are right where arithmetic
+ * knows them.
+ */
 import t from 'tap'
 import { type Arrivals, simulate } from '../../bench/scaling/arrivals.ts'
 import { type Costs, costsOf, type Sample, type Samples } from '../../bench/scaling/costs.ts'

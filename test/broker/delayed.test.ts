@@ -1,4 +1,6 @@
-/** Delayed messages at the protocol's level, in a broker that runs: what comes when, and what becomes of what was put. */
+/**
+ * Delayed messages at the protocol's level, in a broker that runs: what comes when, and what becomes of what was put.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { startBroker } from '../../src/index.ts'

@@ -68,7 +68,10 @@ export async function states (
   })).topics[0]!.partitions[0]!
 }
 
-/** Waits as a producer of the group. @returns the messages that it is asked about: transaction, value, and which check it is */
+/**
+ * Waits as a producer of the group. @returns the messages that it is asked about: transaction, value, and which check
+ * it is
+ */
 export async function check (
   client: RawClient,
   groupId: string,

@@ -1,4 +1,7 @@
-/** Newer producers name no partitions: the first batch makes a partition part of the transaction, and each transaction has an epoch of its own. */
+/**
+ * Newer producers name no partitions: the first batch makes a partition part of the transaction, and each transaction
+ * has an epoch of its own.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { describeProducers } from '../../src/protocol/apis/describe-producers.ts'

@@ -6,7 +6,10 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 
-/** A broker that has just started answers NOT_LEADER_OR_FOLLOWER until the partition has recovered and elected itself; clients try again. */
+/**
+ * A broker that has just started answers NOT_LEADER_OR_FOLLOWER until the partition has recovered and elected itself;
+ * clients try again.
+ */
 async function appendOnceLed (client: RawClient, topic: string, value: string): Promise<void> {
   for (let tries = 0; tries < 1000; tries++) {
     const { errorCode } = await append(client, topic, 0, batchOf([value]))

@@ -1,6 +1,6 @@
 /**
- * Every setting of a broker that the original's documents name. Either a test sees what it changes, or the start tells in one line that it changes
- * nothing, and docs/reference/configuration.md says what stands for it.
+ * Every setting of a broker that the original's documents name. Either a test sees what it changes, or the start tells
+ * in one line that it changes nothing, and docs/reference/configuration.md says what stands for it.
  */
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -163,7 +163,10 @@ async function linesOf (t: Test, file: string, options: (folder: string) => Brok
   return await readFile(join(folder, file), 'utf8').catch(() => '')
 }
 
-/** With these options the broker writes snapshots of its metadata after a few changes. Without them there is only the one from its start. */
+/**
+ * With these options the broker writes snapshots of its metadata after a few changes. Without them there is only the
+ * one from its start.
+ */
 async function writesSnapshots (t: Test, options: BrokerOptions): Promise<void> {
   const dataDir = await temporaryFolder(t)
   const client = await openClient(t, await openBroker(t, { dataDir, threads: 1, ...options }))

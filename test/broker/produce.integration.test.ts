@@ -223,7 +223,8 @@ t.test('requests in flight are answered in order, on one thread and over several
   for (const options of [{}, { dataDir: await temporaryFolder(t), threads: 3, logFlush: 'os' }]) {
     const client = await openClient(t, await openBroker(t, options))
     await createTopic(client, 'a', 6)
-    // The client itself fails when an answer comes out of turn. Long polls between the others hold up those behind them.
+    // The client itself fails when an answer comes out of turn. Long polls between the others hold up those behind
+    // them.
     const responses = await Promise.all(Array.from({ length: 300 }, async (_, i) => {
       switch (i % 4) {
         case 0:

@@ -78,7 +78,10 @@ export class RawClient {
     return this.#pending.length
   }
 
-  /** Sends a request and returns its answer. @throws when the connection ends first, or after `withinMs`; its answer may still come then */
+  /**
+   * Sends a request and returns its answer. @throws when the connection ends first, or after `withinMs`; its answer may
+   * still come then
+   */
   async call<A extends AnyApi> (
     api: A,
     version: number,

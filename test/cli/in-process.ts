@@ -8,7 +8,10 @@ export interface Output {
   readonly stderr: string
 }
 
-/** One command at a time: what it prints is caught at the console, and before stdout, to which the test's own results go otherwise. */
+/**
+ * One command at a time: what it prints is caught at the console, and before stdout, to which the test's own results go
+ * otherwise.
+ */
 export async function runHere (t: Test, args: readonly string[]): Promise<Output> {
   const printed: Buffer[] = []
   const print = (bytes: string | Uint8Array): void => {

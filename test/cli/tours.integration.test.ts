@@ -1,6 +1,6 @@
 /**
- * The tours of the description that this project began with, word for word, with `ringmq` for the names of its two programs. Only the ports
- * are others, as somebody else may use these.
+ * The tours of the description that this project began with, word for word, with `ringmq` for the names of its two
+ * programs. Only the ports are others, as somebody else may use these.
  */
 import { existsSync } from 'node:fs'
 import t, { type Test } from 'tap'

@@ -1,4 +1,6 @@
-/** What every client has to get right with a broker. Each check makes its own topic and throws if something is wrong. */
+/**
+ * What every client has to get right with a broker. Each check makes its own topic and throws if something is wrong.
+ */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
@@ -58,7 +60,9 @@ async function codecs (client: Client, broker: string): Promise<void> {
   }
 }
 
-/** The batches of an idempotent producer carry its id and gapless sequences; nothing is lost, doubled or out of order. */
+/**
+ * The batches of an idempotent producer carry its id and gapless sequences; nothing is lost, doubled or out of order.
+ */
 async function idempotent (client: Client, broker: string): Promise<void> {
   const target = await newTopic(broker, 1)
   const samples = Array.from({ length: 2_000 }, (_, index) => sample(null, `record ${index}`))

@@ -1,6 +1,6 @@
 /**
- * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with each Kafka client, how
- * librdkafka finds topics, and all that a beanstalkd client can do.
+ * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with
+ * each Kafka client, how librdkafka finds topics, and all that a beanstalkd client can do.
  */
 import { clients } from './clients.ts'
 import { jackd } from './jobs/clients.ts'

@@ -1,4 +1,7 @@
-/** A client in a process of its own, that does what it is told line by line: `[command, ...arguments]` in, `{"answer": …}` or `{"refusal": …}` out. */
+/**
+ * A client in a process of its own, that does what it is told line by line: `[command, ...arguments]` in, `{"answer":
+ * …}` or `{"refusal": …}` out.
+ */
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'

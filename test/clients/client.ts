@@ -26,7 +26,9 @@ export type Isolation = 'read_committed' | 'read_uncommitted'
 
 export interface Client {
   readonly name: string
-  /** Those of the common checks that it has the means for; all by default, `file` where the methods for files are there. */
+  /**
+   * Those of the common checks that it has the means for; all by default, `file` where the methods for files are there.
+   */
   readonly checks?: readonly string[]
   /** Those it can write. */
   readonly codecs: readonly Codec[]
@@ -38,7 +40,10 @@ export interface Client {
   prepare(): Promise<void>
   /** Sends the records in order, to partition 0, and waits until all are acknowledged. */
   produce(target: Target, samples: readonly Sample[], options?: ProduceOptions): Promise<void>
-  /** Reads `count` records from the start of partition 0, without a group if the client can. Left out: with the isolation that it has by default. */
+  /**
+   * Reads `count` records from the start of partition 0, without a group if the client can. Left out: with the
+   * isolation that it has by default.
+   */
   consume(target: Target, count: number, isolation?: Isolation): Promise<Sample[]>
   /** Starts a member that reads the topic from the beginning where nothing is committed. */
   join?(target: Target, group: string): Promise<Member>
@@ -50,7 +55,10 @@ export interface Client {
   readonly endsEmpty?: boolean
   /** Opens a producer with a transactional id. */
   transact?(broker: string, id: string, timeoutMs: number): Promise<TransactionalProducer>
-  /** The words that start a program which copies a topic into another one, in transactions with the offsets of what it has read. */
+  /**
+   * The words that start a program which copies a topic into another one, in transactions with the offsets of what it
+   * has read.
+   */
   readonly chain?: Chain
   /** Checks that only this client has. */
   readonly extra?: Readonly<Record<string, (target: Target) => Promise<void>>>
@@ -125,7 +133,10 @@ export class Member {
   }
 }
 
-/** Waits until the members are as `isThere` wants them. @throws if one fails, or with what they are like when the time is over */
+/**
+ * Waits until the members are as `isThere` wants them. @throws if one fails, or with what they are like when the time
+ * is over
+ */
 export async function until (
   what: string,
   members: readonly Member[],

@@ -1,6 +1,6 @@
 /**
- * Reading over batches that only brokers read: every client comes past many and past large ones, at the end of the log and before it, and
- * gets nothing of them.
+ * Reading over batches that only brokers read: every client comes past many and past large ones, at the end of the log
+ * and before it, and gets nothing of them.
  */
 import assert from 'node:assert/strict'
 import { mkdir } from 'node:fs/promises'

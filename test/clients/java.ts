@@ -159,7 +159,10 @@ export const java: Client = {
   extra: { topics, performance }
 }
 
-/** The last client that knows only the first protocol of transactions. Programs with Java's client often have one that old. */
+/**
+ * The last client that knows only the first protocol of transactions. Programs with Java's client often have one that
+ * old.
+ */
 export const olderJava: Client = {
   name: 'java 3',
   ...clientWith([olderJar]),

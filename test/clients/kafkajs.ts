@@ -1,4 +1,6 @@
-/** kafkajs, in this process. It brings gzip; the other codecs are plugged in from ours, as its users do with packages. */
+/**
+ * kafkajs, in this process. It brings gzip; the other codecs are plugged in from ours, as its users do with packages.
+ */
 import { createReadStream, createWriteStream } from 'node:fs'
 import { once } from 'node:events'
 import { join } from 'node:path'

@@ -17,7 +17,10 @@ export interface MemberProcess {
   readonly read: (line: string, member: Member) => void
 }
 
-/** Starts a program that joins a group. Closing the member ends the program in its own way, and by force after 30 seconds. */
+/**
+ * Starts a program that joins a group. Closing the member ends the program in its own way, and by force after 30
+ * seconds.
+ */
 export function memberProcess ({ command, args, env, leave, read }: MemberProcess): Member {
   const child = spawn(command, args, {
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -49,7 +52,10 @@ export function memberProcess ({ command, args, env, leave, read }: MemberProces
   return member
 }
 
-/** Reads the lines of the programs in this folder: `{"assigned":[0,1]}`, `{"partition":0,"offset":5}` and `{"partition":0,"committed":6}`; all else is talk. */
+/**
+ * Reads the lines of the programs in this folder: `{"assigned":[0,1]}`, `{"partition":0,"offset":5}` and
+ * `{"partition":0,"committed":6}`; all else is talk.
+ */
 export function readEvents (line: string, member: Member): void {
   if (!line.startsWith('{"')) return
   const event = JSON.parse(line) as { assigned?: number[], partition?: number, offset?: number, committed?: number }
@@ -69,7 +75,10 @@ export function fromJsonLines (text: string): Sample[] {
   })
 }
 
-/** Runs a program from file to file: what it reads and writes does not pass through this process. @throws unless it ends with 0 in time */
+/**
+ * Runs a program from file to file: what it reads and writes does not pass through this process. @throws unless it ends
+ * with 0 in time
+ */
 export async function runOnFiles (
   command: string,
   args: readonly string[],

@@ -1,8 +1,10 @@
 /**
- * `npm run test:clients`: every client against a broker, those of Kafka first, then those of beanstalkd. It starts brokers of its own.
+ * `npm run test:clients`: every client against a broker, those of Kafka first, then those of beanstalkd. It starts
+ * brokers of its own.
  *
  *   --broker HOST:PORT   a broker that runs already, for clients of Kafka
- *   --jobs HOST:PORT     for clients of beanstalkd: the jobs port of a broker, or a beanstalkd, which must give the same answers
+ *   --jobs HOST:PORT     for clients of beanstalkd: the jobs port of a broker, or a beanstalkd, which must give the
+ *   same answers
  *   --client A,B         only these clients
  *   --check A,B          only these checks
  *   --megabytes N        size of the text file, default 100

@@ -1,4 +1,7 @@
-/** Writes the log of a partition while its broker is stopped. Large batches of zeros cost no room: their bodies are holes in the files. */
+/**
+ * Writes the log of a partition while its broker is stopped. Large batches of zeros cost no room: their bodies are
+ * holes in the files.
+ */
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { lastOffsetDeltaOf, stamp } from '../../src/record/record-batch.ts'

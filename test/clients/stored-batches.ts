@@ -1,6 +1,7 @@
 /**
- * Reads the headers of the record batches that a broker has stored, with requests written out by hand: what clients decode
- * for their users (compression, producer ids) shows here as it lies in the log, and no code of the broker is involved.
+ * Reads the headers of the record batches that a broker has stored, with requests written out by hand: what clients
+ * decode for their users (compression, producer ids) shows here as it lies in the log, and no code of the broker is
+ * involved.
  */
 import { connect, type Socket } from 'node:net'
 import type { Codec, Target } from './client.ts'

@@ -1,4 +1,6 @@
-/** A large text file that looks like one: the same bytes on every machine, so that a checksum says whether it came back. */
+/**
+ * A large text file that looks like one: the same bytes on every machine, so that a checksum says whether it came back.
+ */
 import { createHash } from 'node:crypto'
 import { closeSync, createReadStream, openSync, writeSync } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
@@ -21,8 +23,8 @@ export interface TextFile {
 }
 
 /**
- * Writes a file of at least `bytes` bytes. Each line ends with a newline and none is empty, because kcat leaves empty lines out;
- * most are sentences, some are a few words, and one in a thousand is a paragraph of some ten KB.
+ * Writes a file of at least `bytes` bytes. Each line ends with a newline and none is empty, because kcat leaves empty
+ * lines out; most are sentences, some are a few words, and one in a thousand is a paragraph of some ten KB.
  */
 export async function writeTextFile (path: string, bytes: number): Promise<TextFile> {
   const random = seededRandom(100)

@@ -1,4 +1,6 @@
-/** What can be wrong with a history, by the names that Jepsen's Kafka workload has for it, and a list of what was found. */
+/**
+ * What can be wrong with a history, by the names that Jepsen's Kafka workload has for it, and a list of what was found.
+ */
 export const anomalyKinds = {
   'inconsistent-offsets': 'two records at one offset',
   duplicate: 'one record at two offsets',

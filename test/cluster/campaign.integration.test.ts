@@ -1,4 +1,7 @@
-/** A long run of the fault tests can be broken off and taken up again; memory that grows is seen. No process is started here. */
+/**
+ * A long run of the fault tests can be broken off and taken up again; memory that grows is seen. No process is started
+ * here.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

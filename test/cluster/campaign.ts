@@ -1,6 +1,7 @@
 /**
- * Rounds one after the other until the time is up, each with a seed of its own. Rounds of a long run are written down, keyed by
- * commit and seed, so that it can be broken off and taken up again: what is done is not done again, and its time counts.
+ * Rounds one after the other until the time is up, each with a seed of its own. Rounds of a long run are written down,
+ * keyed by commit and seed, so that it can be broken off and taken up again: what is done is not done again, and its
+ * time counts.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'

@@ -8,9 +8,10 @@
  *                                                       └─ what was known before a send began         (real-time.ts)
  * ```
  *
- * Jepsen looks for cycles between transactions over several keys. Here an operation touches one key, and where operations of one
- * key each take effect at one moment between start and end, those of all keys do (linearizability is local): the orders
- * above are all there is to check. Takes a few passes over the operations and two sorts: seconds for a million.
+ * Jepsen looks for cycles between transactions over several keys. Here an operation touches one key, and where
+ * operations of one key each take effect at one moment between start and end, those of all keys do (linearizability is
+ * local): the orders above are all there is to check. Takes a few passes over the operations and two sorts: seconds for
+ * a million.
  */
 import { Anomalies } from './anomalies.ts'
 import { foreign, type History, nameOf, numberOf, type Poll, producerOf, type Send, valueOf } from './history.ts'

@@ -1,7 +1,7 @@
 /**
- * A client of a whole cluster with short patience: one connection to each broker, every answer within a given time, else the
- * connection is dropped and the next broker asked. What it knows of leaders it takes from any broker and from the hints in
- * answers; the newest leader epoch wins.
+ * A client of a whole cluster with short patience: one connection to each broker, every answer within a given time,
+ * else the connection is dropped and the next broker asked. What it knows of leaders it takes from any broker and from
+ * the hints in answers; the newest leader epoch wins.
  */
 import { inspect } from 'node:util'
 import { ErrorCode, errorName } from '../../src/base/domain/error-code.ts'
@@ -85,7 +85,9 @@ export class ClusterClient {
     return this.#addresses[this.#turn++ % this.#addresses.length]!
   }
 
-  /** Asks brokers in turn until `accept` returns something. @throws after `withinMs`, with each broker's last failure */
+  /**
+   * Asks brokers in turn until `accept` returns something. @throws after `withinMs`, with each broker's last failure
+   */
   async ask<A extends AnyApi, T> (
     api: A,
     version: number,

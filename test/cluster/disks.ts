@@ -1,4 +1,7 @@
-/** Disks that a test can fill or slow down: a small tmpfs for a broker's data, and its file operations delayed in its own process. */
+/**
+ * Disks that a test can fill or slow down: a small tmpfs for a broker's data, and its file operations delayed in its
+ * own process.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,6 @@
-/** Makes brokers that know the first feature level alone out of this checkout, as `next-version.ts` makes newer ones. */
+/**
+ * Makes brokers that know the first feature level alone out of this checkout, as `next-version.ts` makes newer ones.
+ */
 import { registerHooks } from 'node:module'
 
 const versions = new URL('../../src/base/versions.ts', import.meta.url).href

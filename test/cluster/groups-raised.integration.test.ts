@@ -1,4 +1,7 @@
-/** A cluster whose consumer groups were in memory is raised to the level that keeps them in a log, while clients work: no offset is lost. */
+/**
+ * A cluster whose consumer groups were in memory is raised to the level that keeps them in a log, while clients work:
+ * no offset is lost.
+ */
 import t from 'tap'
 import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
 import { temporaryFolder } from '../broker/kit.ts'
@@ -14,7 +17,10 @@ const topic = 'orders'
 const groups = Array.from({ length: 40 }, (_, index) => `group-${index}`)
 const firstLevel = new URL('first-level.ts', import.meta.url).href
 const network = await openNetwork('plain', 3)
-/** Brokers get their numbers by their addresses: the first has the groups in memory, the last keeps all from the next level. */
+/**
+ * Brokers get their numbers by their addresses: the first has the groups in memory, the last keeps all from the next
+ * level.
+ */
 const [holder, , last] = network.places.map((_, index) => index).sort((a, b) =>
   network.places[a]!.raftAddress < network.places[b]!.raftAddress ? -1 : 1
 ) as [number, number, number]

@@ -1,7 +1,7 @@
 /**
- * Makes random sound histories: a plain list for each key, producers with several batches under way, answers that never come,
- * batches that arrive after their producer gave up, batches that are refused, control batches, readers that lag, go back, or
- * are sent elsewhere by their group. Tests of the checker only.
+ * Makes random sound histories: a plain list for each key, producers with several batches under way, answers that never
+ * come, batches that arrive after their producer gave up, batches that are refused, control batches, readers that lag,
+ * go back, or are sent elsewhere by their group. Tests of the checker only.
  */
 import type { RandomSource } from '../../src/base/prng.ts'
 import { History, type Outcome, type Send, valueOf } from './history.ts'

@@ -2,8 +2,9 @@
  * What clients did to a cluster and what they were told: the material of checker.ts.
  *
  * A record is known by its producer and its number in that producer's order, whatever the partition: its text is
- * `PRODUCER:NUMBER:filling`, its value here one number. A key is one partition of one topic. Every operation has the moment before
- * its first request left and the moment after its last answer came, retries included, by one clock for all clients.
+ * `PRODUCER:NUMBER:filling`, its value here one number. A key is one partition of one topic. Every operation has the
+ * moment before its first request left and the moment after its last answer came, retries included, by one clock for
+ * all clients.
  */
 
 export type Outcome =
@@ -57,8 +58,9 @@ export interface End {
 }
 
 /**
- * Every producer is idempotent, and does not go on after a send whose outcome it does not know: then another one takes its
- * place. So its records stand in its own order, none twice, and a later one is there only if all earlier ones of its key are.
+ * Every producer is idempotent, and does not go on after a send whose outcome it does not know: then another one takes
+ * its place. So its records stand in its own order, none twice, and a later one is there only if all earlier ones of
+ * its key are.
  */
 export interface ProducerKind {
   /** Each send is one batch, which is stored whole: its records stand side by side. */

@@ -1,4 +1,7 @@
-/** All clients of one round together: raw producers and readers for each partition, users' libraries, and a last reading of everything. */
+/**
+ * All clients of one round together: raw producers and readers for each partition, users' libraries, and a last reading
+ * of everything.
+ */
 import { seededRandom } from '../../src/base/prng.ts'
 import { check, type Report } from './checker.ts'
 import { ClusterClient } from './cluster-client.ts'
@@ -109,7 +112,9 @@ export class Load {
     return [...this.producers, ...this.libraries].reduce((sum, { pulse }) => sum + pulse.count, 0)
   }
 
-  /** Resolves when each raw producer got `count` more batches acknowledged. @throws when one does not within `withinMs` */
+  /**
+   * Resolves when each raw producer got `count` more batches acknowledged. @throws when one does not within `withinMs`
+   */
   async goesOn (count: number, withinMs: number): Promise<void> {
     const goals = this.producers.map(({ pulse }) => pulse.count + count)
     const end = performance.now() + withinMs

@@ -1,6 +1,6 @@
 /**
- * What stands at which offset of one key, as far as anybody was told. Offsets may have holes: control batches take offsets
- * that no client sees. Pages, so that a wild offset costs a page and not an array up to it.
+ * What stands at which offset of one key, as far as anybody was told. Offsets may have holes: control batches take
+ * offsets that no client sees. Pages, so that a wild offset costs a page and not an array up to it.
  */
 const pageSize = 4096
 

@@ -1,7 +1,13 @@
-/** Resident memory of brokers, sampled while they work, and whether it stays level in those processes that live long enough to tell. */
+/**
+ * Resident memory of brokers, sampled while they work, and whether it stays level in those processes that live long
+ * enough to tell.
+ */
 
 const everyMs = 1000
-/** What a process takes while it starts and fills its buffers says nothing: the second half of its life counts, without this much at least. */
+/**
+ * What a process takes while it starts and fills its buffers says nothing: the second half of its life counts, without
+ * this much at least.
+ */
 const warmMs = 30_000
 const lifetimeMsMin = 90_000
 

@@ -8,9 +8,10 @@
  *   clients  10.77.0.2 ── 10.77.0.1 ┘
  * ```
  *
- * A rule `from A to B blackhole` drops packets in one direction and tells nobody, as a broken switch does. All of it lives in
- * namespaces of this run: {@link enterNamespaces} starts the program again inside of new ones (network, mounts, processes),
- * and when that ends the kernel takes everything down, brokers included. Nothing of the machine's own network is touched.
+ * A rule `from A to B blackhole` drops packets in one direction and tells nobody, as a broken switch does. All of it
+ * lives in namespaces of this run: {@link enterNamespaces} starts the program again inside of new ones (network,
+ * mounts, processes), and when that ends the kernel takes everything down, brokers included. Nothing of the machine's
+ * own network is touched.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,6 +1,7 @@
 /**
- * Proves that a network can be broken, with two small programs in place of brokers: one listens where the other brokers reach it,
- * one talks to it. Run by network.integration.test.ts with the kind of the network; prints one line for each step, or why it cannot be had.
+ * Proves that a network can be broken, with two small programs in place of brokers: one listens where the other brokers
+ * reach it, one talks to it. Run by network.integration.test.ts with the kind of the network; prints one line for each
+ * step, or why it cannot be had.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

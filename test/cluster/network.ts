@@ -1,8 +1,10 @@
 /**
  * The network between brokers, as the test can break it. Three kinds, and the output says which one was used:
  *
- * - `namespaces`: each broker has an address in a network namespace of its own; packets between two of them are dropped in silence.
- * - `proxy`: where namespaces are not permitted. Each broker tells the others a proxy's address; the proxy holds bytes back.
+ * - `namespaces`: each broker has an address in a network namespace of its own; packets between two of them are dropped
+ *   in silence.
+ * - `proxy`: where namespaces are not permitted. Each broker tells the others a proxy's address; the proxy holds bytes
+ *   back.
  * - `plain`: all on the loopback, nothing can be broken.
  */
 import { freePort } from '../ports.ts'

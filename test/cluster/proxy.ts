@@ -1,8 +1,8 @@
 /**
  * A network that can be broken without any permission: brokers tell each other the address of a proxy on the loopback.
- * TCP cannot lose bytes in the middle, so a blocked direction holds them back until it is healed, as retransmission does;
- * connections that are made meanwhile stay silent until then. Who connects is read from the kernel's tables: the accepted
- * socket's other end belongs to one of the brokers' processes.
+ * TCP cannot lose bytes in the middle, so a blocked direction holds them back until it is healed, as retransmission
+ * does; connections that are made meanwhile stay silent until then. Who connects is read from the kernel's tables: the
+ * accepted socket's other end belongs to one of the brokers' processes.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -140,7 +140,10 @@ const portOf = (address: string): number => Number(address.slice(address.lastInd
 
 const inTable = (port: number): string => `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
 
-/** Whether a process has the loopback socket with these ports. Its own port alone is not enough: connections to other ports may have the same. */
+/**
+ * Whether a process has the loopback socket with these ports. Its own port alone is not enough: connections to other
+ * ports may have the same.
+ */
 function ownsSocket (pid: number, ownPort: number, otherPort: number): boolean {
   try {
     const ends = ` ${inTable(ownPort)} ${inTable(otherPort)} `

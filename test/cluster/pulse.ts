@@ -11,8 +11,8 @@ export class Pulse {
   }
 
   /**
-   * The longest time without a success of those that touch `from` to `end`, each in full: from the last success before to the
-   * first one after it. Where none followed yet it counts to `end`.
+   * The longest time without a success of those that touch `from` to `end`, each in full: from the last success before
+   * to the first one after it. Where none followed yet it counts to `end`.
    */
   longestGap (from: number, end: number): number {
     let before = from

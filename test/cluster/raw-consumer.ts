@@ -1,6 +1,6 @@
 /**
- * A reader of one partition that goes on through everything, from the leader or from any broker, and now and then goes back
- * on purpose. Also asks where the partition ends.
+ * A reader of one partition that goes on through everything, from the leader or from any broker, and now and then goes
+ * back on purpose. Also asks where the partition ends.
  */
 import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
@@ -29,8 +29,8 @@ export interface RawConsumerOptions {
   /** Now and then goes back. */
   readonly wanders: boolean
   /**
-   * Says which leader epoch it knows, as the Java client does: a deposed leader then cannot take an offset that it lacks for one
-   * that is out of range. Others, as kafkajs, say nothing; to them that may happen.
+   * Says which leader epoch it knows, as the Java client does: a deposed leader then cannot take an offset that it
+   * lacks for one that is out of range. Others, as kafkajs, say nothing; to them that may happen.
    */
   readonly namesEpoch: boolean
 }
@@ -50,7 +50,10 @@ export interface Fetched {
   readonly next: number
 }
 
-/** The records of whole batches at and behind `from`, without those of control batches, as clients give them to their users. */
+/**
+ * The records of whole batches at and behind `from`, without those of control batches, as clients give them to their
+ * users.
+ */
 export function recordsFrom (bytes: Uint8Array | null, from: number): Omit<Fetched, 'errorCode'> {
   const offsets: number[] = []
   const values: number[] = []
@@ -206,7 +209,10 @@ export class RawConsumer {
   }
 }
 
-/** Reads a whole partition, by a reader of its own, as the last thing of a history. @throws when it is not read within `withinMs` */
+/**
+ * Reads a whole partition, by a reader of its own, as the last thing of a history. @throws when it is not read within
+ * `withinMs`
+ */
 export async function readEverything (
   { client, history, topic, partition, key }: Pick<
     RawConsumerOptions,

@@ -1,7 +1,8 @@
 /**
- * An idempotent producer of one partition that goes on through everything: batches that were not answered well are sent again,
- * as they were, to whoever leads now. Several may be under way. Now and then it tempts the cluster: with a batch whose checksum
- * is wrong, which must never be stored, and with one that was acknowledged already, which must not be stored again.
+ * An idempotent producer of one partition that goes on through everything: batches that were not answered well are sent
+ * again, as they were, to whoever leads now. Several may be under way. Now and then it tempts the cluster: with a batch
+ * whose checksum is wrong, which must never be stored, and with one that was acknowledged already, which must not be
+ * stored again.
  */
 import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
@@ -101,7 +102,8 @@ export class RawProducer {
       const identity = this.#identity ??= await this.#begin()
       const now = performance.now()
       if (this.#outstanding.some(({ start }) => now - start > giveUpMs)) {
-        // Refused for good by every leader there is: what came before it, and was acknowledged, is not known to the cluster.
+        // Refused for good by every leader there is: what came before it, and was acknowledged, is not known to the
+        // cluster.
         if (this.#lastCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
           this.faults.push(`producer of ${this.#where}: the cluster has lost its place in the sequence`)
         }
@@ -194,7 +196,8 @@ export class RawProducer {
     const failed = codes.findIndex(code => code !== 0)
     if (failed === -1) return true
     client.forget(topic, partition, address)
-    // Behind one that failed the others are out of order; so is the first, where a deposed leader lacks what came before it.
+    // Behind one that failed the others are out of order; so is the first, where a deposed leader lacks what came
+    // before it.
     const code = this.#lastCode = codes[failed]!
     if (!isRetriable(code) && code !== noResponse && code !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
       this.faults.push(`producer of ${this.#where}: ${errorName(code)} from ${address}`)

@@ -4,8 +4,8 @@ import { type History, nameOf, type Poll } from './history.ts'
 import type { LogOfKey } from './log-of-key.ts'
 
 /**
- * Offsets without a record known to be there may be left out: control batches take them. What is known counts whenever it
- * became known: the log in front of a readable record never changes.
+ * Offsets without a record known to be there may be left out: control batches take them. What is known counts whenever
+ * it became known: the log in front of a readable record never changes.
  */
 export function checkReadOrder (history: History, logs: readonly LogOfKey[], anomalies: Anomalies): void {
   /** The next offset of each reader in each key; -1: anywhere. */

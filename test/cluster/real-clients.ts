@@ -1,6 +1,7 @@
 /**
- * Clients as users have them, kafkajs and @platformatic/kafka, with their own retries: idempotent producers with acks=all, each
- * sending to all partitions in turn, and a consumer group. What they report as an error, their users see.
+ * Clients as users have them, kafkajs and @platformatic/kafka, with their own retries: idempotent producers with
+ * acks=all, each sending to all partitions in turn, and a consumer group. What they report as an error, their users
+ * see.
  */
 import { Producer as PlatformaticProducer } from '@platformatic/kafka'
 import kafkajs, { type Consumer, type Producer } from 'kafkajs'
@@ -86,7 +87,10 @@ function newKafka (addresses: readonly string[]): kafkajs.Kafka {
   })
 }
 
-/** A producer of one of the libraries. After an error it begins anew, as another producer: what became of the batch is not known. */
+/**
+ * A producer of one of the libraries. After an error it begins anew, as another producer: what became of the batch is
+ * not known.
+ */
 export class RealProducer {
   readonly pulse = new Pulse()
   /** What the library told its user, by text. */

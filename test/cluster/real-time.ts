@@ -1,4 +1,7 @@
-/** What was known, to anybody, before an operation began: a log only grows at its end, so nothing sent later stands before that. */
+/**
+ * What was known, to anybody, before an operation began: a log only grows at its end, so nothing sent later stands
+ * before that.
+ */
 import type { Anomalies } from './anomalies.ts'
 import type { End, History, Send } from './history.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Compares what brokers that were stopped have on their disks: at one offset all replicas must hold the same batch of the same
- * term, whatever any client ever read. Raft calls this log matching.
+ * Compares what brokers that were stopped have on their disks: at one offset all replicas must hold the same batch of
+ * the same term, whatever any client ever read. Raft calls this log matching.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -71,7 +71,10 @@ export function compareReplicas (
   return { compared, problems }
 }
 
-/** Counts the messages for clients in the logs of one broker, which may be running. @param topicPrefix  of the topic's id */
+/**
+ * Counts the messages for clients in the logs of one broker, which may be running. @param topicPrefix  of the topic's
+ * id
+ */
 export function storedMessages (dataDir: string, topicPrefix: string): number {
   const folders = foldersIn(dataDir).filter(folder => folder.startsWith(topicPrefix))
   return folders.reduce(

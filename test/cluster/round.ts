@@ -1,6 +1,7 @@
 /**
- * One round: a fresh cluster, clients that work on it, faults, repair, and then the questions. Has every partition a leader again,
- * are all replicas in sync, do all clients go on, is the history sound, do all brokers stop in order, are their disks the same?
+ * One round: a fresh cluster, clients that work on it, faults, repair, and then the questions. Has every partition a
+ * leader again, are all replicas in sync, do all clients go on, is the history sound, do all brokers stop in order, are
+ * their disks the same?
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

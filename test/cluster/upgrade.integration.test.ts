@@ -97,7 +97,9 @@ function spoken (index: number): number[] {
   return [...newest.values()].sort((a, b) => a - b)
 }
 
-/** Every partition is led by its preferred leader: those are spread over all brokers. @returns the leaders, by partition */
+/**
+ * Every partition is led by its preferred leader: those are spread over all brokers. @returns the leaders, by partition
+ */
 async function spreadLeaders (): Promise<number[]> {
   await client.ask(
     electLeaders,
@@ -142,7 +144,10 @@ t.test('old brokers alone', async t => {
   )
 })
 
-/** The controller last, so that it works with a broker that is newer than itself; then another one is, which works with older ones. */
+/**
+ * The controller last, so that it works with a broker that is newer than itself; then another one is, which works with
+ * older ones.
+ */
 const order: number[] = []
 
 t.test('one after the other is replaced; until the last one is, two versions work together', async t => {

@@ -1,6 +1,7 @@
 /**
- * An actor that throws, a thread that hangs, a thread that exhausts its heap, while others are served: what is on the other
- * threads goes on undisturbed, what broke is back within ten seconds of the moment it was noticed, and nothing acknowledged is lost.
+ * An actor that throws, a thread that hangs, a thread that exhausts its heap, while others are served: what is on the
+ * other threads goes on undisturbed, what broke is back within ten seconds of the moment it was noticed, and nothing
+ * acknowledged is lost.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -12,7 +13,9 @@ import { faultFlags, faultWords } from './fault-words.ts'
 
 const topic = 'parts'
 const partitions = 6
-/** Connections fall on threads by chance; with so many some pairs of connection and partition are surely both elsewhere. */
+/**
+ * Connections fall on threads by chance; with so many some pairs of connection and partition are surely both elsewhere.
+ */
 const writersPerPartition = 4
 /** Time to notice a silent thread (5 s), ten to come back, and as much again for a machine that does much else. */
 const backMsMax = 30_000

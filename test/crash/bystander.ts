@@ -36,7 +36,10 @@ export class Bystander {
     return this.#count
   }
 
-  /** Resolves when `more` records have gone through from now on. @throws what went wrong meanwhile, or when nothing moves for a minute */
+  /**
+   * Resolves when `more` records have gone through from now on. @throws what went wrong meanwhile, or when nothing
+   * moves for a minute
+   */
   async goesOn (more = 20): Promise<void> {
     const goal = this.#count + more
     for (let tries = 0; this.#count < goal; tries++) {

@@ -1,6 +1,7 @@
 /**
- * Breaks partitions on purpose. Loaded before the broker's own first module (`node --import`), in the process and in each of
- * its threads: a batch that holds one of these words does harm where it arrives. The broker itself knows nothing of this.
+ * Breaks partitions on purpose. Loaded before the broker's own first module (`node --import`), in the process and in
+ * each of its threads: a batch that holds one of these words does harm where it arrives. The broker itself knows
+ * nothing of this.
  */
 import { writeSync } from 'node:fs'
 import { Partition } from '../../src/actors/partition/partition.ts'

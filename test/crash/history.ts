@@ -1,7 +1,8 @@
 /**
  * What producers were told and what a partition holds: says where the two disagree.
  *
- * A record is known by its producer and its number in that producer's order; its value is `PRODUCER:NUMBER` and filling.
+ * A record is known by its producer and its number in that producer's order; its value is `PRODUCER:NUMBER` and
+ * filling.
  */
 
 export interface Stored {

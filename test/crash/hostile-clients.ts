@@ -1,6 +1,7 @@
 /**
- * Clients that send what nobody should, take no answers, dawdle, or just sit there: each gets the protocol's own error or a
- * closed connection and at most one log line; others do not notice, and the broker's memory and files come back to what they were.
+ * Clients that send what nobody should, take no answers, dawdle, or just sit there: each gets the protocol's own error
+ * or a closed connection and at most one log line; others do not notice, and the broker's memory and files come back to
+ * what they were.
  */
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -1,6 +1,6 @@
 /**
- * kill -9 in the middle of load, again and again on the same data: nothing acknowledged is lost, nothing is doubled, the
- * order of each producer is kept, offsets are dense, and no producer id is given twice.
+ * kill -9 in the middle of load, again and again on the same data: nothing acknowledged is lost, nothing is doubled,
+ * the order of each producer is kept, offsets are dense, and no producer id is given twice.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

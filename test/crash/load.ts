@@ -135,7 +135,10 @@ export class LoadProducer {
     await this.ended()
   }
 
-  /** Rounds: a window of batches is sent together; those with a retriable error, and all behind them, go into the next round. */
+  /**
+   * Rounds: a window of batches is sent together; those with a retriable error, and all behind them, go into the next
+   * round.
+   */
   async #produce (client: RawClient): Promise<void> {
     // A producer without sequences cannot know whether what was cut off is stored; it does not send it again.
     if (!this.#idempotent) this.#outstanding = []

@@ -1,4 +1,6 @@
-/** An endless seeded stream of frames that are wrong in every way one can think of, and in some that chance thinks of. */
+/**
+ * An endless seeded stream of frames that are wrong in every way one can think of, and in some that chance thinks of.
+ */
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { AnyApi } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'

@@ -1,6 +1,6 @@
 /**
- * Consumers and the broker are killed while messages fail: in the end each message was worked on or is a dead letter, and each failure was stored
- * exactly once.
+ * Consumers and the broker are killed while messages fail: in the end each message was worked on or is a dead letter,
+ * and each failure was stored exactly once.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -61,7 +61,10 @@ export async function startTwice (say: Say): Promise<void> {
   })
 }
 
-/** @throws unless SIGTERM under load ends with 0, everything acknowledged is there, and the next start finds a clean stop */
+/**
+ * @throws unless SIGTERM under load ends with 0, everything acknowledged is there, and the next start finds a clean
+ *   stop
+ */
 export async function stopUnderLoad (say: Say): Promise<void> {
   await inFolder(async dataDir => {
     const options = { dataDir, flags: ['--threads', '2', '--log-flush', 'os'] }
@@ -131,7 +134,10 @@ export async function stopTwice (say: Say): Promise<void> {
 
 const diskBytes = 128 << 20
 
-/** @throws unless writes fail clearly while the disk is full, reads go on, and writes go on when there is room again; says so when no small disk can be had */
+/**
+ * @throws unless writes fail clearly while the disk is full, reads go on, and writes go on when there is room again;
+ *   says so when no small disk can be had
+ */
 export async function fillDisk (say: Say): Promise<void> {
   const disk = await mkdtemp(join(tmpdir(), 'ringmq-disk-'))
   try {

@@ -96,7 +96,9 @@ async function sendOrders (
   return orders
 }
 
-/** Two processes serve. A deployment starts the new one before it stops the old one, at the same time, or afterwards. */
+/**
+ * Two processes serve. A deployment starts the new one before it stops the old one, at the same time, or afterwards.
+ */
 async function deploy (service: Service, { deployments, print }: TrialOptions, seed: number): Promise<void> {
   const random = seededRandom(seed)
   await Promise.all([service.start(), service.start()])

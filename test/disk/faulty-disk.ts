@@ -1,9 +1,9 @@
 /**
- * A disk in memory for tests and simulations. Given a source of chance it can crash, tear writes, fail syncs, be full and be slow,
- * always the same way for the same seed.
+ * A disk in memory for tests and simulations. Given a source of chance it can crash, tear writes, fail syncs, be full
+ * and be slow, always the same way for the same seed.
  *
- * Like a real one it knows three places: the process's call, the page cache (what reads see), and the disk (what survives
- * {@link FaultyDisk.crash}). Names too are durable only after their folder was synced.
+ * Like a real one it knows three places: the process's call, the page cache (what reads see), and the disk (what
+ * survives {@link FaultyDisk.crash}). Names too are durable only after their folder was synced.
  */
 import { dirname } from 'node:path'
 import { assert } from '../../src/base/assert.ts'
@@ -110,8 +110,8 @@ export class FaultyDisk implements Disk {
   }
 
   /**
-   * The process dies: what it handed over stays, writes under way get somewhere. This object is dead then, as are its files;
-   * returns the disk as the next process finds it.
+   * The process dies: what it handed over stays, writes under way get somewhere. This object is dead then, as are its
+   * files; returns the disk as the next process finds it.
    */
   kill (): FaultyDisk {
     this.dead = true
@@ -243,7 +243,10 @@ export class FaultyDisk implements Disk {
     this.#durableNames.set(path, file)
   }
 
-  /** Lets `operation` take its time; then it fails as the fault says, or succeeds. Never completes if the process died meanwhile. */
+  /**
+   * Lets `operation` take its time; then it fails as the fault says, or succeeds. Never completes if the process died
+   * meanwhile.
+   */
   later (operation: DiskOperation, path: string, complete: (error: Error | undefined) => void): void {
     this.count(operation)
     this.#schedule(this.delayMs(operation, path), () => {

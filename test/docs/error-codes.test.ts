@@ -1,4 +1,6 @@
-/** The table of error codes, in the comment on RingMQError, names every code that the client and the job library give. */
+/**
+ * The table of error codes, in the comment on RingMQError, names every code that the client and the job library give.
+ */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

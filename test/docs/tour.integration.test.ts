@@ -1,4 +1,6 @@
-/** The commands and programs of the README and the tour run in a shell, on free ports, and print what the pages show. */
+/**
+ * The commands and programs of the README and the tour run in a shell, on free ports, and print what the pages show.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'

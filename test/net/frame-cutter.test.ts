@@ -59,7 +59,10 @@ class Reader {
     })
   }
 
-  /** As a socket that has so much: at most what fits into the buffer. @returns bytes that were read, and whether to go on */
+  /**
+   * As a socket that has so much: at most what fits into the buffer. @returns bytes that were read, and whether to go
+   * on
+   */
   read (bytes: Uint8Array, buffer = this.cutter.buffer): { count: number, goOn: boolean } {
     const count = Math.min(bytes.length, buffer.length)
     buffer.set(bytes.subarray(0, count))

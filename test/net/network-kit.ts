@@ -114,7 +114,10 @@ export class NetworkKit {
     /** Besides the one that is always there. */
     topics?: readonly TopicImage[]
     cluster?: ClusterImage
-    /** What the controller and the groups do; subscriptions are answered already. Left out: no active controller is known. */
+    /**
+     * What the controller and the groups do; subscriptions are answered already. Left out: no active controller is
+     * known.
+     */
     controller?: React
     groups?: React
     /** In place of {@link linksId}. */

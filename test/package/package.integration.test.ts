@@ -159,7 +159,10 @@ t.test('an old Node.js is named, with the way out', async t => {
   t.equal(stderr.trim().split('\n').length, 1, 'in one line')
 })
 
-/** Compiles a file of the app, which has Node's types installed and says nothing of them in its settings. @returns the errors */
+/**
+ * Compiles a file of the app, which has Node's types installed and says nothing of them in its settings. @returns the
+ * errors
+ */
 function compile (name: string): string {
   const types = join(app, 'node_modules/@types')
   mkdirSync(types, { recursive: true })

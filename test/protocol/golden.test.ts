@@ -91,8 +91,9 @@ function fails (run: () => unknown): boolean {
 }
 
 /**
- * One line a message: API, version, side, sample, bytes. The bytes of versions that Apache Kafka 4.3.1 speaks were read by its own message
- * classes and came out of them unchanged. `node test/protocol/golden.test.ts --rewrite` writes the file anew, to be reviewed as a difference.
+ * One line a message: API, version, side, sample, bytes. The bytes of versions that Apache Kafka 4.3.1 speaks were read
+ * by its own message classes and came out of them unchanged. `node test/protocol/golden.test.ts --rewrite` writes the
+ * file anew, to be reviewed as a difference.
  */
 t.test('all messages', t => {
   const file = join(import.meta.dirname, 'golden', 'messages.txt')

@@ -20,7 +20,10 @@ export function versionsOf (api: AnyApi): number[] {
   return Array.from({ length: api.versions[1] - api.advertisedFrom + 1 }, (_, i) => api.advertisedFrom + i)
 }
 
-/** The same message each time, no two numbers in it alike: `full` with everything set, `sparse` with all that may be null or empty so. */
+/**
+ * The same message each time, no two numbers in it alike: `full` with everything set, `sparse` with all that may be
+ * null or empty so.
+ */
 export function sampleOf (fields: Fields, version: number, kind: 'full' | 'sparse'): Message {
   let count = 0
   const value = (field: AnyField): unknown => {
@@ -122,7 +125,9 @@ function anyValue (field: AnyField, version: number): fc.Arbitrary<unknown> {
     : fc.oneof({ weight: 3, arbitrary: withNull }, { weight: 1, arbitrary: fc.constant(field.fallback) })
 }
 
-/** What reading gives back for a written message: the plain model of defaults and of nulls that a version cannot say. */
+/**
+ * What reading gives back for a written message: the plain model of defaults and of nulls that a version cannot say.
+ */
 export function readBack (fields: Fields, version: number, message: Message): Message {
   const value = (field: AnyField, written: unknown): unknown => {
     if (!field.has(version) || written === undefined) return field.fallback

@@ -1,4 +1,6 @@
-/** An actor alone, without threads, timers or promises: feed it one message, then compare what it put into its outbox. */
+/**
+ * An actor alone, without threads, timers or promises: feed it one message, then compare what it put into its outbox.
+ */
 import type { Effect, Message, Post } from '../../src/base/effect.ts'
 import type { ActorId } from '../../src/base/domain/ids.ts'
 import { nextTick } from '../../src/runtime/timers.ts'

@@ -52,7 +52,9 @@ const step = fc.oneof(
 
 type Row = [owner: number, row: number]
 
-/** Calls the wheel as often as it has something to do at `now`, at most `callsMax` times. Returns what it handed out. */
+/**
+ * Calls the wheel as often as it has something to do at `now`, at most `callsMax` times. Returns what it handed out.
+ */
 function advance (wheel: TimingWheel, now: number, max: number, callsMax = Infinity): Row[] {
   const visited: Row[] = []
   let calls = 0

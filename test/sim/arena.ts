@@ -1,4 +1,6 @@
-/** Copies small pieces of bytes into large blocks: a piece of memory of its own for each would cost more than the copy. */
+/**
+ * Copies small pieces of bytes into large blocks: a piece of memory of its own for each would cost more than the copy.
+ */
 const blockBytes = 64 * 1024
 const pieceBytesMax = 4 * 1024
 

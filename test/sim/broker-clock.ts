@@ -1,4 +1,6 @@
-/** The clocks of one broker's machine: they begin somewhere, go a little too fast or too slow, and the wall clock jumps. */
+/**
+ * The clocks of one broker's machine: they begin somewhere, go a little too fast or too slow, and the wall clock jumps.
+ */
 import type { Clock } from '../../src/base/clock.ts'
 import type { World } from './world.ts'
 

@@ -1,6 +1,7 @@
 /**
- * Connections between clients and brokers, in memory. Bytes of one direction arrive in order, after a while, in pieces; while
- * the way is cut they wait, as TCP sends them again, so that what a client gave up long ago can still reach the broker.
+ * Connections between clients and brokers, in memory. Bytes of one direction arrive in order, after a while, in pieces;
+ * while the way is cut they wait, as TCP sends them again, so that what a client gave up long ago can still reach the
+ * broker.
  */
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { ClientSocket, ReadInto } from '../../src/net/client-socket.ts'
@@ -123,7 +124,9 @@ class Way {
     this.#net.world.plan(delayMs, this.#name, this.#incarnation(), () => this.#arrive())
   }
 
-  /** There is one such event for each piece, and each brings the oldest one: their order is kept whatever the delays. */
+  /**
+   * There is one such event for each piece, and each brings the oldest one: their order is kept whatever the delays.
+   */
   #arrive (): void {
     if (this.closed) return
     if (this.#net.cut.has(this.#server.number)) return this.#plan(retryMs)

@@ -1,7 +1,10 @@
 /** What clients of a topic with delayed messages were told, as the invariants hear of it. */
 import type { PendingStatus } from '../../src/base/domain/pending-status.ts'
 
-/** One message; no two of a run have the same number. It is told when it is sent, and changes with what its producer is answered. */
+/**
+ * One message; no two of a run have the same number. It is told when it is sent, and changes with what its producer is
+ * answered.
+ */
 export interface DelayedMessage {
   readonly number: number
   /** Cluster and partition. */
@@ -62,8 +65,8 @@ export interface HalfDecided {
   readonly state: PendingStatus
   readonly deliveredOffset: number
   /**
-   * It was named by its transaction, which is forgotten with its row; or old files are removed, by retention or a deletion of records,
-   * and a replica that had to begin its log anew knows nothing of what ended before.
+   * It was named by its transaction, which is forgotten with its row; or old files are removed, by retention or a
+   * deletion of records, and a replica that had to begin its log anew knows nothing of what ended before.
    */
   readonly mayBeForgotten: boolean
 }

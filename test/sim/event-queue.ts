@@ -1,4 +1,7 @@
-/** What is to happen, by virtual time: a binary heap. Events of one moment happen in the order in which they were planned. */
+/**
+ * What is to happen, by virtual time: a binary heap. Events of one moment happen in the order in which they were
+ * planned.
+ */
 import type { Incarnation } from './incarnation.ts'
 
 /** One thing to happen. It may be called off. */
@@ -8,7 +11,10 @@ export class Planned {
   readonly order: number
   /** What sort of event it is, for the trace and its digest. */
   readonly name: string
-  /** The run of a broker that it happens to: it does not if that run is over, and waits while the run is paused. Undefined: to clients, the network, or the world. */
+  /**
+   * The run of a broker that it happens to: it does not if that run is over, and waits while the run is paused.
+   * Undefined: to clients, the network, or the world.
+   */
   readonly incarnation: Incarnation | undefined
   /** Undefined: called off. */
   work: (() => void) | undefined

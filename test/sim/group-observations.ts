@@ -1,6 +1,9 @@
 /** What clients of consumer groups were told, as the invariants hear of it. */
 
-/** One offset that a client commits; no two commits of a run have the same. It is told when it is sent, and changes with its answer. */
+/**
+ * One offset that a client commits; no two commits of a run have the same. It is told when it is sent, and changes with
+ * its answer.
+ */
 export interface Commit {
   readonly group: string
   readonly partition: number

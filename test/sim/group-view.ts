@@ -1,4 +1,7 @@
-/** A Raft group and its replicas, as they are seen from outside: what they hold, entry by entry, and what they say of themselves. */
+/**
+ * A Raft group and its replicas, as they are seen from outside: what they hold, entry by entry, and what they say of
+ * themselves.
+ */
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import type { Marker } from '../../src/record/transaction-marker.ts'
 import type { Replica } from '../../src/replica/replica.ts'
@@ -53,7 +56,10 @@ export class ReplicaView implements Moving {
   version = -1
   /** A replica was made for the log; before that it says nothing. */
   speaks = false
-  /** What is here and behind it is being cut off, as Raft wants it: it may be there or not when the run ends in the middle of that. */
+  /**
+   * What is here and behind it is being cut off, as Raft wants it: it may be there or not when the run ends in the
+   * middle of that.
+   */
   cutFrom = Infinity
 
   /** Somebody has removed its files. */
@@ -136,7 +142,10 @@ export class GroupView {
     return newest
   }
 
-  /** At an offset that is committed a leader that was deposed may hold something else: its own last change of members, which nobody else has. */
+  /**
+   * At an offset that is committed a leader that was deposed may hold something else: its own last change of members,
+   * which nobody else has.
+   */
   #isCommitted (replica: ReplicaView, offset: number): boolean {
     if (offset >= this.committedEnd) return false
     const held = replica.entryAt(offset)

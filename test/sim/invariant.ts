@@ -60,7 +60,10 @@ export interface SlotObservation {
 }
 
 export interface Invariant {
-  /** A run of a broker has opened its log, which holds `replica.entries`. @param before  as it was in the broker's last run */
+  /**
+   * A run of a broker has opened its log, which holds `replica.entries`. @param before  as it was in the broker's last
+   * run
+   */
   opened?(group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void
   /** The log that was opened has this snapshot of its owner's state. */
   restored?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
@@ -139,7 +142,10 @@ export interface Invariant {
 }
 
 type Hook = keyof Invariant
-/** The invariants that want to hear of each kind of event: asking all of them each time costs more than most of their answers. */
+/**
+ * The invariants that want to hear of each kind of event: asking all of them each time costs more than most of their
+ * answers.
+ */
 export type Listeners = { readonly [Name in Hook]-?: ReadonlyArray<Invariant & Required<Pick<Invariant, Name>>> }
 
 export function listenersOf (invariants: readonly Invariant[]): Listeners {

@@ -1,6 +1,6 @@
 /**
- * Lets promises settle without giving up the stack: all microtasks run before this returns. So one event of a simulation is one
- * plain call, and costs nanoseconds where a turn of Node's own loop costs microseconds.
+ * Lets promises settle without giving up the stack: all microtasks run before this returns. So one event of a
+ * simulation is one plain call, and costs nanoseconds where a turn of Node's own loop costs microseconds.
  *
  * By V8's own name for it, which works everywhere but within a microtask: whoever uses this is to be called by a timer
  * or the like. {@link fromLoop} sees to that.

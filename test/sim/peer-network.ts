@@ -1,6 +1,7 @@
 /**
- * The way between brokers: whole frames, in memory. Each direction between two brokers has a state of its own, so that a
- * partition may be one-way. What a cut way holds back arrives late, or never: then the connection ends, and a new one comes.
+ * The way between brokers: whole frames, in memory. Each direction between two brokers has a state of its own, so that
+ * a partition may be one-way. What a cut way holds back arrives late, or never: then the connection ends, and a new one
+ * comes.
  */
 import type { HostPort } from '../../src/base/address.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
@@ -288,7 +289,10 @@ class End implements FrameConnection {
     }
   }
 
-  /** A machine that was away knows nothing of this connection: it says so (RFC 9293, 3.10.7.1) as soon as it is there again and is sent something. */
+  /**
+   * A machine that was away knows nothing of this connection: it says so (RFC 9293, 3.10.7.1) as soon as it is there
+   * again and is sent something.
+   */
   #unknown (): void {
     const { net } = this.#line
     if (net.listeningAt(this.#other) === undefined) return
@@ -299,7 +303,9 @@ class End implements FrameConnection {
     })
   }
 
-  /** It waits, as TCP sends again and again; in the end the sender loses patience, unless the way is whole before that. */
+  /**
+   * It waits, as TCP sends again and again; in the end the sender loses patience, unless the way is whole before that.
+   */
   #stuck (frames: Uint8Array): void {
     const { net } = this.#line
     net.whenMended(this.incarnation.broker, this.#other, () => {

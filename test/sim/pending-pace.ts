@@ -58,7 +58,10 @@ function repeatRows (world: World): () => void {
   }
 }
 
-/** A message that waits for hours is not in the page cache any more when it is due. Here all are, and reads on the thread take no time. */
+/**
+ * A message that waits for hours is not in the page cache any more when it is due. Here all are, and reads on the
+ * thread take no time.
+ */
 function slowBodies (world: World, bodiesMs: number): () => void {
   if (bodiesMs === 0) return () => {}
   const { readPieces } = SegmentReader.prototype

@@ -1,6 +1,6 @@
 /**
- * The pending messages that a partition's committed entries make, by rules so plain that they can be read: what a replica's own store is compared
- * with.
+ * The pending messages that a partition's committed entries make, by rules so plain that they can be read: what a
+ * replica's own store is compared with.
  */
 import { Changed, EntryCursor, joinedFlag } from '../../src/pending/entries.ts'
 import type { PendingStore } from '../../src/pending/store.ts'

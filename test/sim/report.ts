@@ -105,10 +105,15 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
   return worth ? undefined : `a seed too small: ${outcomeLine(outcome, tookMs)}`
 }
 
-/** What a promise about many seeds is made of. Clients, protocol and edges change more often, and their own tests cover them. */
+/**
+ * What a promise about many seeds is made of. Clients, protocol and edges change more often, and their own tests cover
+ * them.
+ */
 const replicatedCode = ['actors', 'disk', 'log', 'net/peers', 'pending', 'raft', 'record', 'replica', 'runtime']
 
-/** Names the present state of the replicated code: as long as it stays, the seeds of several runs and commits add up. */
+/**
+ * Names the present state of the replicated code: as long as it stays, the seeds of several runs and commits add up.
+ */
 export function replicatedState (): string {
   const trees = execFileSync('git', ['rev-parse', ...replicatedCode.map(folder => `HEAD:src/${folder}`)], {
     cwd: import.meta.dirname

@@ -1,4 +1,6 @@
-/** Runs one seed, and nothing else meanwhile: what is thrown in some promise that nobody looks after belongs to it too. */
+/**
+ * Runs one seed, and nothing else meanwhile: what is thrown in some promise that nobody looks after belongs to it too.
+ */
 import { fromLoop } from './microtasks.ts'
 import { Simulation, type Outcome, type SimulationOptions } from './simulation.ts'
 import type { Shape } from './swarm.ts'

@@ -1,6 +1,6 @@
 /**
- * One broker: a machine with clocks and a disk, and on it one run of the broker after the other. What runs is the daemon's
- * own program (src/broker/reactor.ts) with this world's ports in place of the system's.
+ * One broker: a machine with clocks and a disk, and on it one run of the broker after the other. What runs is the
+ * daemon's own program (src/broker/reactor.ts) with this world's ports in place of the system's.
  */
 import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
@@ -48,7 +48,9 @@ const raftPort = 7000
 const bootMs = 50
 const actorsMax = 1024
 const asksMax = 1024
-/** After a start that failed (its disk failed), so much later it is tried again: by whoever looks after services there. */
+/**
+ * After a start that failed (its disk failed), so much later it is tried again: by whoever looks after services there.
+ */
 const startAgainMs = 500
 
 export interface SimBrokerOptions {
@@ -165,7 +167,10 @@ export class SimBroker {
     if (this.incarnation?.paused === true) this.#world.goOn(this.incarnation)
   }
 
-  /** Somebody removes the folder of one of its partitions while it does not run: at one moment, however slow the disk is otherwise. */
+  /**
+   * Somebody removes the folder of one of its partitions while it does not run: at one moment, however slow the disk is
+   * otherwise.
+   */
   removePartition (chosen?: string): void {
     const { disk } = this
     const topics = `${dataDir}/topics`

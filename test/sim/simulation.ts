@@ -60,11 +60,17 @@ export interface SimulationOptions {
   readonly scenario?: Scenario | undefined
 }
 
-/** Longest time from the first start to a topic with leaders: a frame that is lost before there is a cluster costs five seconds. */
+/**
+ * Longest time from the first start to a topic with leaders: a frame that is lost before there is a cluster costs five
+ * seconds.
+ */
 const beginMs = 60_000
 /** Longest time after the last fault until a partition takes a write. */
 const recoveryMsMax = 15_000
-/** Longest time after the last fault until all members of consumer groups have their partitions: sessions end, and rebalances wait for who does not come. */
+/**
+ * Longest time after the last fault until all members of consumer groups have their partitions: sessions end, and
+ * rebalances wait for who does not come.
+ */
 const settleMsMax = 60_000
 /** Longest time for what is under way to be answered or given up, and for the last reading. */
 const endMs = 60_000
@@ -374,7 +380,8 @@ export class Simulation {
       })
     let created = 0
     const admin = new Admin(client('admin'), ledger)
-    // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their broker.
+    // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their
+    // broker.
     const { level } = shape
     const whenRaised = (then: () => void): void => level === firstFeatureLevel ? then() : admin.awaitLevel(level, then)
     whenRaised(() =>

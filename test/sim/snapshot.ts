@@ -1,4 +1,6 @@
-/** Reads what a replica's snapshot says: see src/replica/replica-state.ts and src/actors/partition/partition-state.ts. */
+/**
+ * Reads what a replica's snapshot says: see src/replica/replica-state.ts and src/actors/partition/partition-state.ts.
+ */
 import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
 

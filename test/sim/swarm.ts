@@ -363,8 +363,9 @@ function drawShape (random: RandomSource, schedule: Schedule): BasicShape {
 }
 
 /**
- * Some seeds have what a run seldom comes to by itself: cuts at the borders of segments, logs that do not begin at 0, a loss of power soon
- * after syncs have failed. Drawn from a chance of its own, so that all other seeds stay what they are.
+ * Some seeds have what a run seldom comes to by itself: cuts at the borders of segments, logs that do not begin at 0, a
+ * loss of power soon after syncs have failed. Drawn from a chance of its own, so that all other seeds stay what they
+ * are.
  */
 function lookIntoCorners (shape: BasicShape, random: RandomSource): BasicShape {
   if (shape.apart || random.next() >= cornersShare) return shape

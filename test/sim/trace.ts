@@ -6,7 +6,8 @@
  *  12.003417    2       frames            0 L7 41/44  1 F7 9/9
  *  12.104000    2       * pause           for 1702 ms
  * ```
- * With a star: no event by itself. Of each replica: its number, its role (L leader, F follower, P and C the steps of a candidate) with the term, and high watermark/log end.
+ * With a star: no event by itself. Of each replica: its number, its role (L leader, F follower, P and C the steps of a
+ * candidate) with the term, and high watermark/log end.
  */
 import type { Planned } from './event-queue.ts'
 

@@ -6,7 +6,10 @@ import { ownerIn } from './snapshot.ts'
 export interface TransactionsSeen {
   /** `PRODUCER from OFFSET`. */
   readonly open: ReadonlySet<string>
-  /** `PRODUCER from OFFSET to OFFSET`, of those whose marker counts for good, and is not left to the files of closed segments. */
+  /**
+   * `PRODUCER from OFFSET to OFFSET`, of those whose marker counts for good, and is not left to the files of closed
+   * segments.
+   */
   readonly aborted: ReadonlySet<string>
   /** By producer: the number of its last transaction that has ended. */
   readonly numbers: ReadonlyMap<number, number>
@@ -48,7 +51,10 @@ export function transactionsIn (entries: readonly Entry[], settledEnd: number, f
   return { open: new Set(Array.from(open, ([producerId, first]) => `${producerId} from ${first}`)), aborted, numbers }
 }
 
-/** What a partition's snapshot says, with the offset below which its markers count for good; undefined: of no transaction. */
+/**
+ * What a partition's snapshot says, with the offset below which its markers count for good; undefined: of no
+ * transaction.
+ */
 export function transactionsOf (
   snapshot: Uint8Array
 ): TransactionsSeen & { readonly settledEnd: number, readonly filedEnd: number } | undefined {

@@ -1,4 +1,7 @@
-/** Sees what the stores of pending messages take in, at the moment they do: part of what {@link Watch} wraps for the time of a run. */
+/**
+ * Sees what the stores of pending messages take in, at the moment they do: part of what {@link Watch} wraps for the
+ * time of a run.
+ */
 import { Partition } from '../../src/actors/partition/partition.ts'
 import { Pending } from '../../src/actors/pending/pending.ts'
 import { Log } from '../../src/log/log.ts'

@@ -1,6 +1,7 @@
 /**
- * Sees what every replica does, at the moment it does it: wraps the few methods through which a log grows and a replica changes,
- * tells the invariants, and takes the wrapping off again. Costs nothing where nothing changes, and the product nothing at all.
+ * Sees what every replica does, at the moment it does it: wraps the few methods through which a log grows and a replica
+ * changes, tells the invariants, and takes the wrapping off again. Costs nothing where nothing changes, and the product
+ * nothing at all.
  */
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { Replica } from '../../src/replica/replica.ts'
@@ -289,7 +290,10 @@ export class Watch {
     }
   }
 
-  /** A broker gives up its replica: it belongs to another one now, or its topic is gone. What it held is no promise any more. */
+  /**
+   * A broker gives up its replica: it belongs to another one now, or its topic is gone. What it held is no promise any
+   * more.
+   */
   #removed (disk: FaultyDisk, path: string): void {
     const broker = this.#brokers.find(broker => broker.disk === disk)
     if (broker === undefined) return

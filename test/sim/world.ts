@@ -70,7 +70,10 @@ export class World {
     return event
   }
 
-  /** The first violation is the one that counts. The run ends with the present event, which may be deep in the broker's code. */
+  /**
+   * The first violation is the one that counts. The run ends with the present event, which may be deep in the broker's
+   * code.
+   */
   violate (invariant: string, message: string): void {
     this.#violation ??= new Violation(invariant, this.now, message)
   }

@@ -1,4 +1,7 @@
-/** What the threads of these tests run: actors that flood, echo, spin and eat memory, and a board on which they say how far they are. */
+/**
+ * What the threads of these tests run: actors that flood, echo, spin and eat memory, and a board on which they say how
+ * far they are.
+ */
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId } from '../../src/base/domain/ids.ts'
 import { seededRandom, type RandomSource } from '../../src/base/prng.ts'

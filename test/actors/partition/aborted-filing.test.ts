@@ -1,4 +1,7 @@
-/** Aborted ranges leave the memory of a partition, on each of its replicas, while readers of committed messages notice nothing. */
+/**
+ * Aborted ranges leave the memory of a partition, on each of its replicas, while readers of committed messages notice
+ * nothing.
+ */
 import t from 'tap'
 import { filingPace } from '../../../src/actors/partition/aborted-filing.ts'
 import type { ReadPlan } from '../../../src/log/read-plan.ts'

@@ -1,4 +1,7 @@
-/** Records that are deleted are deleted for good: on all replicas, through restarts, changes of the group and disks that fail. */
+/**
+ * Records that are deleted are deleted for good: on all replicas, through restarts, changes of the group and disks that
+ * fail.
+ */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'

@@ -1,4 +1,7 @@
-/** Partitions on several brokers, as one group in virtual time; and a client and a controller on each broker that note what they are told. */
+/**
+ * Partitions on several brokers, as one group in virtual time; and a client and a controller on each broker that note
+ * what they are told.
+ */
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import type { DedupConfig } from '../../../src/actors/partition/deduplication.ts'

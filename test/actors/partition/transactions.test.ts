@@ -1,4 +1,7 @@
-/** Transactions at a partition's leader: whose batches it takes, when it asks their coordinator, and which markers it writes. */
+/**
+ * Transactions at a partition's leader: whose batches it takes, when it asks their coordinator, and which markers it
+ * writes.
+ */
 import t from 'tap'
 import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Transactions } from '../../../src/actors/partition/transactions.ts'

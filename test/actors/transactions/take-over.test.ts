@@ -1,4 +1,7 @@
-/** The coordinator changes after each step of a transaction, whether what it decided last is committed or not: the client asks again, and the outcome is one. */
+/**
+ * The coordinator changes after each step of a transaction, whether what it decided last is committed or not: the
+ * client asks again, and the outcome is one.
+ */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'

@@ -202,7 +202,10 @@ export class TransactionKit {
     this.#goOn()
   }
 
-  /** The coordinator is deposed, and the next one begins. @param kept  so many of its decisions are committed nevertheless */
+  /**
+   * The coordinator is deposed, and the next one begins. @param kept  so many of its decisions are committed
+   * nevertheless
+   */
   takeOver (kept = 0): void {
     const lost = this.log.lose(this.outbox)
     this.coordinator.deposed(this.outbox)

@@ -3,7 +3,8 @@ import { murmur2 } from '../../../src/base/encoding/murmur2.ts'
 import { slotCount, slotCounts, slotOf, slotPartition, withSlots } from '../../../src/base/domain/message-slots.ts'
 
 t.test('slots of message groups: other programs compute the same', async t => {
-  // The lowest 12 bits of murmur2 with the Java client's seed: 21 is a vector of Kafka's own tests (-973932308), as are the others.
+  // The lowest 12 bits of murmur2 with the Java client's seed: 21 is a vector of Kafka's own tests (-973932308), as are
+  // the others.
   t.same(
     [
       '21',

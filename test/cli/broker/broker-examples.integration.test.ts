@@ -1,4 +1,7 @@
-/** The examples of `broker` work as they stand, and those of `log`, which look into the folder that the first broker leaves behind. */
+/**
+ * The examples of `broker` work as they stand, and those of `log`, which look into the folder that the first broker
+ * leaves behind.
+ */
 import t from 'tap'
 import { examples } from '../help-examples.ts'
 import { ringmq, startRingmq } from '../kit.ts'

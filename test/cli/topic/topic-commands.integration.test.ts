@@ -1,4 +1,7 @@
-/** describe-topic and create-topic in a cluster of which one broker is down, and list-topics in one with internal topics. */
+/**
+ * describe-topic and create-topic in a cluster of which one broker is down, and list-topics in one with internal
+ * topics.
+ */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
 import {

@@ -32,8 +32,8 @@ export interface Run {
 }
 
 /**
- * Returns `topics[orders].partitions[0].errorCode` → `0` for each value, and `topics[]` → `orders payments` for each list. Throttle times are
- * left out, of texts for people only whether there is one.
+ * Returns `topics[orders].partitions[0].errorCode` → `0` for each value, and `topics[]` → `orders payments` for each
+ * list. Throttle times are left out, of texts for people only whether there is one.
  */
 export function flatten (response: unknown, run: Run): Map<string, string> {
   const values = new Map<string, string>()

@@ -1,6 +1,7 @@
 /**
- * What Kafka and RingMQ are both asked: each API that RingMQ offers, in each version, with good and with bad input. In the order of this
- * table; a question is asked in all versions before the next one. What it names must suit that: a topic that is made is made once a version.
+ * What Kafka and RingMQ are both asked: each API that RingMQ offers, in each version, with good and with bad input. In
+ * the order of this table; a question is asked in all versions before the next one. What it names must suit that: a
+ * topic that is made is made once a version.
  */
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'

@@ -1,6 +1,6 @@
 /**
- * `npm run test:answers`: asks Apache Kafka and RingMQ the same questions and lists where the answers differ. Fails at a difference that
- * docs/reference/protocol.md does not name, and at one that it names in vain.
+ * `npm run test:answers`: asks Apache Kafka and RingMQ the same questions and lists where the answers differ. Fails at
+ * a difference that docs/reference/protocol.md does not name, and at one that it names in vain.
  *
  *   --api A,B            only these APIs
  *   --kafka HOST:PORT    a Kafka that runs already

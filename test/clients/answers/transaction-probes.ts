@@ -1,4 +1,6 @@
-/** Questions about transactions. Each version of a request has a transactional id of its own, so that all find the same. */
+/**
+ * Questions about transactions. Each version of a request has a transactional id of its own, so that all find the same.
+ */
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'

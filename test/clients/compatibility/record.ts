@@ -1,6 +1,6 @@
 /**
- * `npm run test:clients:record`: lets every client work through a proxy that notes its requests, and writes what it did and how it went to
- * `recorded.json`, which docs/reference/compatibility.md is made from.
+ * `npm run test:clients:record`: lets every client work through a proxy that notes its requests, and writes what it did
+ * and how it went to `recorded.json`, which docs/reference/compatibility.md is made from.
  *
  *   --client A,B   only these clients; the others stay as they were recorded before
  */
@@ -33,7 +33,10 @@ const checks = [
   'transactions'
 ]
 const apiNames = new Map((Object.values(apis) as AnyApi[]).map(({ key, name }) => [key, name]))
-/** What the checks themselves send. They use kafkajs to make topics and to read what others have written: that is its own work, too. */
+/**
+ * What the checks themselves send. They use kafkajs to make topics and to read what others have written: that is its
+ * own work, too.
+ */
 const idsOfChecks: Readonly<Record<string, string | undefined>> = {
   'clients-test': 'kafkajs',
   'stored-batches': undefined,

@@ -1,4 +1,7 @@
-/** Stands between Kafka clients and a broker, passes all bytes on, and tells of each request which API it asks in which version. */
+/**
+ * Stands between Kafka clients and a broker, passes all bytes on, and tells of each request which API it asks in which
+ * version.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'

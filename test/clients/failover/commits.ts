@@ -1,4 +1,7 @@
-/** Commits offsets of many groups one after the other, without members, and looks each time whether the one before is still there. */
+/**
+ * Commits offsets of many groups one after the other, without members, and looks each time whether the one before is
+ * still there.
+ */
 import type { ClusterClient } from '../../cluster/cluster-client.ts'
 import { committedOffsets, commitOffset } from '../../cluster/group-offsets.ts'
 
@@ -21,7 +24,10 @@ export class Commits {
     this.#done.catch(() => {})
   }
 
-  /** Resolves when each group has been looked at once more. @throws when one has lost what was acknowledged, or has no coordinator */
+  /**
+   * Resolves when each group has been looked at once more. @throws when one has lost what was acknowledged, or has no
+   * coordinator
+   */
   async goOn (): Promise<void> {
     const end = this.#count + groupsCount + 1
     while (this.#count < end) await Promise.race([this.#done, new Promise(resolve => setTimeout(resolve, 50))])

@@ -1,6 +1,6 @@
 /**
- * Consumer groups of all clients at once, on clusters whose brokers die, move and are upgraded while the groups read and commit. All groups
- * live in one partition of `__consumer_offsets`, so that each fault meets all of them.
+ * Consumer groups of all clients at once, on clusters whose brokers die, move and are upgraded while the groups read
+ * and commit. All groups live in one partition of `__consumer_offsets`, so that each fault meets all of them.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -113,7 +113,10 @@ function groupsMoveIntoLog (): Play {
   }
 }
 
-/** As docs/operations/upgrade.md says. The program of that time has all groups in memory, on the live broker with the lowest number. */
+/**
+ * As docs/operations/upgrade.md says. The program of that time has all groups in memory, on the live broker with the
+ * lowest number.
+ */
 function firstReleaseIsUpgraded (root: string): Play {
   const isOld = new Set([0, 1, 2])
   return {
@@ -170,7 +173,8 @@ function oneBecomesThree (): Play {
         })
         await cluster.isHealthy(topic, healthyMsMax)
         await cluster.isHealthy(groupsTopic.name, healthyMsMax)
-        // Clients ask for the brokers every five minutes, or when another one leads. Some know no others than those of the last answer.
+        // Clients ask for the brokers every five minutes, or when another one leads. Some know no others than those of
+        // the last answer.
         await asAdmin(cluster, async admin => {
           for (const place of places) await admin.electPreferred(place)
         })

@@ -1,4 +1,7 @@
-/** Writes to each partition of a topic without a pause, whatever happens to the brokers, and remembers what was acknowledged. */
+/**
+ * Writes to each partition of a topic without a pause, whatever happens to the brokers, and remembers what was
+ * acknowledged.
+ */
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { type ClusterClient, sleep } from '../../cluster/cluster-client.ts'
@@ -25,7 +28,10 @@ export class Feed {
     this.#done = Promise.all(Array.from({ length: partitions }, async (_, partition) => await this.#write(partition)))
   }
 
-  /** Waits until each partition has taken more. @returns all that was acknowledged, as `partition-offset`; @throws when one does not */
+  /**
+   * Waits until each partition has taken more. @returns all that was acknowledged, as `partition-offset`; @throws when
+   * one does not
+   */
   async goesOn (): Promise<ReadonlySet<string>> {
     const before = [...this.#sent]
     const deadline = performance.now() + withinMs

@@ -1,4 +1,7 @@
-/** One broker of an earlier release is upgraded on its data folder. The old program then refuses the folder, and changes nothing in it. */
+/**
+ * One broker of an earlier release is upgraded on its data folder. The old program then refuses the folder, and changes
+ * nothing in it.
+ */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

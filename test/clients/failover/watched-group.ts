@@ -1,4 +1,7 @@
-/** A consumer group of one client: whether its members go on by themselves, skip nothing, and find again what they committed. */
+/**
+ * A consumer group of one client: whether its members go on by themselves, skip nothing, and find again what they
+ * committed.
+ */
 import { inspect } from 'node:util'
 import { type ClusterClient, sleep } from '../../cluster/cluster-client.ts'
 import { committedOffsets } from '../../cluster/group-offsets.ts'

@@ -1,6 +1,6 @@
 /**
- * What a beanstalkd client can do, and what it is answered: by beanstalkd 1.12 as by RingMQ. Each check has connections and tubes of its own,
- * so they can run at the same time.
+ * What a beanstalkd client can do, and what it is answered: by beanstalkd 1.12 as by RingMQ. Each check has connections
+ * and tubes of its own, so they can run at the same time.
  */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'

@@ -1,4 +1,7 @@
-/** One connection of a beanstalkd client, in a process of its own. A program for each client does what it is told line by line. */
+/**
+ * One connection of a beanstalkd client, in a process of its own. A program for each client does what it is told line
+ * by line.
+ */
 import { ClientProcess } from '../client-process.ts'
 
 export interface JobClient {
@@ -16,7 +19,10 @@ export type Ability = 'pause-tube' | 'binary bodies' | 'empty bodies' | 'own tub
 /** A job as clients give it back: its number, and its body in Base64. */
 export type Job = readonly [id: number, body: string]
 
-/** Commands have their arguments in the order of the protocol; a body is in Base64, and its size is left out. A refusal has its word in the protocol. */
+/**
+ * Commands have their arguments in the order of the protocol; a body is in Base64, and its size is left out. A refusal
+ * has its word in the protocol.
+ */
 export class Connection extends ClientProcess {
   /** @param server  HOST:PORT */
   constructor ({ command }: JobClient, server: string) {

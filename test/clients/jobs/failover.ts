@@ -1,4 +1,7 @@
-/** Producers and workers of all beanstalkd clients on three brokers, of which the one that leads the jobs is stopped, then another is killed. */
+/**
+ * Producers and workers of all beanstalkd clients on three brokers, of which the one that leads the jobs is stopped,
+ * then another is killed.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,6 @@
 /**
- * One connection of jackd, for connection.ts: it reads commands of beanstalkd's protocol as JSON lines, and writes their answers.
+ * One connection of jackd, for connection.ts: it reads commands of beanstalkd's protocol as JSON lines, and writes
+ * their answers.
  *
  *   node with-jackd.mjs HOST PORT   ends with its connection
  */

@@ -1,4 +1,7 @@
-/** Copies a topic with kafkajs, in transactions with the group's offsets: BROKERS INPUT OUTPUT GROUP ID. Ends at the first error: the next one begins at the committed offsets. */
+/**
+ * Copies a topic with kafkajs, in transactions with the group's offsets: BROKERS INPUT OUTPUT GROUP ID. Ends at the
+ * first error: the next one begins at the committed offsets.
+ */
 import kafkajs from 'kafkajs'
 
 const [brokers, input, output, groupId, transactionalId] = process.argv.slice(2)

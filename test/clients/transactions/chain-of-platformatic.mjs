@@ -1,4 +1,7 @@
-/** Copies a topic with @platformatic/kafka, in transactions with the group's offsets: BROKERS INPUT OUTPUT GROUP ID. Ends at the first error: the next one begins at the committed offsets. */
+/**
+ * Copies a topic with @platformatic/kafka, in transactions with the group's offsets: BROKERS INPUT OUTPUT GROUP ID.
+ * Ends at the first error: the next one begins at the committed offsets.
+ */
 import { Consumer, MessagesStreamFallbackModes, MessagesStreamModes, Producer } from '@platformatic/kafka'
 
 const [brokers, input, output, groupId, transactionalId] = process.argv.slice(2)

@@ -1,4 +1,7 @@
-/** Copies a topic with our own client: BROKERS INPUT OUTPUT GROUP ID. Its transactions now and then fail, and are done again. */
+/**
+ * Copies a topic with our own client: BROKERS INPUT OUTPUT GROUP ID. Its transactions now and then fail, and are done
+ * again.
+ */
 import { RingMQ } from '../../../src/index.ts'
 
 const [brokers, input, output, group, transactionalId] = process.argv.slice(2) as [

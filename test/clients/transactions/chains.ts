@@ -1,6 +1,6 @@
 /**
- * Exactly once: programs of every client copy a topic in transactions with their group's offsets, while those who coordinate and keep these,
- * and the programs themselves, are killed. Afterwards each message is in the copy once.
+ * Exactly once: programs of every client copy a topic in transactions with their group's offsets, while those who
+ * coordinate and keep these, and the programs themselves, are killed. Afterwards each message is in the copy once.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

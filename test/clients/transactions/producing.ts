@@ -95,7 +95,9 @@ async function secondInstance ({ broker, open }: Stage): Promise<void> {
   await reads(target, ['first', 'second', 'last'])
 }
 
-/** The coordinator aborts what takes too long. The producer cannot commit it; then it goes on, or another instance does. */
+/**
+ * The coordinator aborts what takes too long. The producer cannot commit it; then it goes on, or another instance does.
+ */
 async function timeOut ({ broker, id, open }: Stage): Promise<void> {
   const target = await newTopic(broker, 1)
   const producer = await open(shortMs)

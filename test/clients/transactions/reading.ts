@@ -1,4 +1,7 @@
-/** Reading over transactions that stand in a log: every client gets all that was committed and nothing else, or everything, as it asks. */
+/**
+ * Reading over transactions that stand in a log: every client gets all that was committed and nothing else, or
+ * everything, as it asks.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { buildBatch } from '../../../src/record/records.ts'
@@ -11,7 +14,10 @@ import { startOwnBroker } from '../own-broker.ts'
 import type { Results } from '../results.ts'
 import { SparseLog } from '../sparse-log.ts'
 
-/** Of which producer (0: none), and the message or the end of its transaction. Those of 7 and 8 run into each other; 9 wrote nothing. */
+/**
+ * Of which producer (0: none), and the message or the end of its transaction. Those of 7 and 8 run into each other; 9
+ * wrote nothing.
+ */
 const log: ReadonlyArray<readonly [producerId: number, what: string | boolean]> = [
   [0, 'first'],
   [7, 'aborted'],

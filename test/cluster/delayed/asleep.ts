@@ -1,6 +1,6 @@
 /**
- * The leader of a topic that sleeps dies before messages in it are due, and no client is there: whoever leads next delivers them by itself. The
- * disk of another broker tells when it has.
+ * The leader of a topic that sleeps dies before messages in it are due, and no client is there: whoever leads next
+ * delivers them by itself. The disk of another broker tells when it has.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../../until.ts'

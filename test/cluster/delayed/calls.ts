@@ -1,4 +1,6 @@
-/** Many calls of clients at a time. Some may fail while brokers are down: then nobody knows whether they were obeyed. */
+/**
+ * Many calls of clients at a time. Some may fail while brokers are down: then nobody knows whether they were obeyed.
+ */
 import { RingMQError } from '../../../src/index.ts'
 import { until } from '../../until.ts'
 

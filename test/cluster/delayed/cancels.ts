@@ -1,4 +1,7 @@
-/** Messages are cancelled while they become due: each is either read or cancelled, and whoever asks gets the same answer. */
+/**
+ * Messages are cancelled while they become due: each is either read or cancelled, and whoever asks gets the same
+ * answer.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { DelayedProducer } from '../../../src/index.ts'
 import { Calls } from './calls.ts'

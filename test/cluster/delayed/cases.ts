@@ -1,4 +1,6 @@
-/** The cases with delayed messages, jobs and ordered messages. Each has a fresh cluster, whose clients do nothing else. */
+/**
+ * The cases with delayed messages, jobs and ordered messages. Each has a fresh cluster, whose clients do nothing else.
+ */
 import { MemoryWatch, type MemoryOfBroker } from '../memory.ts'
 import { compareDisks, type RoundOptions } from '../round.ts'
 import { killSleeping } from './asleep.ts'

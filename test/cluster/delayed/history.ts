@@ -1,6 +1,7 @@
 /**
- * What clients know of their delayed messages, and what readers got: each stored message once and not early, a cancelled one never, and every
- * answer about a message the same. A message is known by its number, which is in its value.
+ * What clients know of their delayed messages, and what readers got: each stored message once and not early, a
+ * cancelled one never, and every answer about a message the same. A message is known by its number, which is in its
+ * value.
  */
 
 export type Ending = 'delivered' | 'cancelled'

@@ -1,4 +1,7 @@
-/** Sends numbered messages until so many are stored. One whose call fails may be stored too: another one is sent in its place. */
+/**
+ * Sends numbered messages until so many are stored. One whose call fails may be stored too: another one is sent in its
+ * place.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Calls } from './calls.ts'
 import type { DelayedHistory, Message } from './history.ts'
@@ -18,7 +21,10 @@ export interface SendOptions {
 const everyMs = 50
 const filling = '.'.repeat(80)
 
-/** Resolves when all are stored. @returns the calls that failed, in words. @throws what a call fails with that cannot be repeated */
+/**
+ * Resolves when all are stored. @returns the calls that failed, in words. @throws what a call fails with that cannot be
+ * repeated
+ */
 export async function send (
   { topic, history, count, perSecond, due, stored = () => {} }: SendOptions
 ): Promise<string> {

@@ -1,4 +1,7 @@
-/** Clients of the job queue, with beanstalkd's protocol. Each connects to any broker, and to any again when its connection ends. */
+/**
+ * Clients of the job queue, with beanstalkd's protocol. Each connects to any broker, and to any again when its
+ * connection ends.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import { endOfResponse } from '../../../bench/delayed/beanstalkd.ts'
 import { Pipeline } from '../../../bench/delayed/pipeline.ts'

@@ -1,4 +1,7 @@
-/** Leaders die while a program sends ordered messages without waiting for the answers: each is stored once, and each group in the order of the calls. */
+/**
+ * Leaders die while a program sends ordered messages without waiting for the answers: each is stored once, and each
+ * group in the order of the calls.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import { RingMQ } from '../../../src/index.ts'
 import { recordsIn } from '../../client/transaction-kit.ts'

@@ -1,4 +1,7 @@
-/** Clients of beanstalkd's protocol, a real network actor, and jobs in the memory of an actor that leads them or does not. */
+/**
+ * Clients of beanstalkd's protocol, a real network actor, and jobs in the memory of an actor that leads them or does
+ * not.
+ */
 import t, { type Test } from 'tap'
 import type { JobRequest } from '../../../src/actors/jobs/messages.ts'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'

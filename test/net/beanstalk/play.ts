@@ -20,7 +20,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 /** How time goes by for the server. */
 export interface Time {
   sleep(ms: number): Promise<void>
-  /** Lets what is under way happen; if an answer is awaited then all the same, time passes until something else does. */
+  /**
+   * Lets what is under way happen; if an answer is awaited then all the same, time passes until something else does.
+   */
   goOn?(isAwaited: () => boolean): Promise<void>
 }
 

@@ -1,4 +1,7 @@
-/** Frames between brokers without sockets, in virtual time: whole frames are delivered late, twice or never, as a test says. */
+/**
+ * Frames between brokers without sockets, in virtual time: whole frames are delivered late, twice or never, as a test
+ * says.
+ */
 import type { HostPort } from '../../../src/base/address.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { eachFrame, lengthBytes } from '../../../src/net/peers/frames.ts'
@@ -42,7 +45,10 @@ export class MemoryNetwork {
     }
   }
 
-  /** Connections of now lead nowhere from now on, and nobody is told: their routes have changed, or a thread at their end stands still. */
+  /**
+   * Connections of now lead nowhere from now on, and nobody is told: their routes have changed, or a thread at their
+   * end stands still.
+   */
   lose (which: (side: Side) => boolean = () => true): void {
     for (const side of this.sides) if (which(side)) side.lost = true
   }

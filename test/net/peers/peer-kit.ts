@@ -1,4 +1,7 @@
-/** Brokers that are links and nothing else, with real sockets on 127.0.0.1, and actors that write down what they are told. */
+/**
+ * Brokers that are links and nothing else, with real sockets on 127.0.0.1, and actors that write down what they are
+ * told.
+ */
 import type { Test } from 'tap'
 import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'

@@ -25,7 +25,10 @@ export class Admin {
     this.#ledger = ledger
   }
 
-  /** `done` is called when the cluster works at this feature level. Before that, members of groups and their coordinator are in memory. */
+  /**
+   * `done` is called when the cluster works at this feature level. Before that, members of groups and their coordinator
+   * are in memory.
+   */
   awaitLevel (level: number, done: () => void): void {
     const client = this.#client
     client.call(client.anyServer(), apiVersions, apiVersionsVersion, {

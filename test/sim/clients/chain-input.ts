@@ -1,6 +1,7 @@
 /**
- * What a chain copies: committed records of the partitions that a member of its group has, from where the group has come to. The copies and the
- * group's next offsets are one transaction, so each record is copied once, whoever gets the partition next.
+ * What a chain copies: committed records of the partitions that a member of its group has, from where the group has
+ * come to. The copies and the group's next offsets are one transaction, so each record is copied once, whoever gets the
+ * partition next.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { RequestToWrite } from '../../../src/protocol/api.ts'

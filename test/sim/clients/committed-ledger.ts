@@ -1,6 +1,7 @@
 /**
- * What those see who read committed messages, in a history of its own. In the end it is checked as the history of all readers is: there a
- * transaction's batches count as refused if it was aborted, and as acknowledged if it was committed.
+ * What those see who read committed messages, in a history of its own. In the end it is checked as the history of all
+ * readers is: there a transaction's batches count as refused if it was aborted, and as acknowledged if it was
+ * committed.
  */
 import { check } from '../../cluster/checker.ts'
 import { type History, nameOf, type Poll, producerOf, type Send, valueOf } from '../../cluster/history.ts'

@@ -1,4 +1,6 @@
-/** Reads partitions of a topic one fetch after the other, now and then from somewhere else, and writes down what it saw. */
+/**
+ * Reads partitions of a topic one fetch after the other, now and then from somewhere else, and writes down what it saw.
+ */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'

@@ -1,4 +1,7 @@
-/** All messages that the clients of one topic with delays have made, in the order of their numbers, and which one an offset belongs to. */
+/**
+ * All messages that the clients of one topic with delays have made, in the order of their numbers, and which one an
+ * offset belongs to.
+ */
 import type { DelayedMessage } from '../delayed-observations.ts'
 
 export class DelayedMessages {

@@ -1,4 +1,7 @@
-/** Asks for the state of delayed messages, cancels them and gives them other times, by their ids and by their own ids; and lists them. */
+/**
+ * Asks for the state of delayed messages, cancels them and gives them other times, by their ids and by their own ids;
+ * and lists them.
+ */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
 import { delayedCancel } from '../../../src/protocol/apis/delayed-cancel.ts'
@@ -142,7 +145,10 @@ export class DelayedOperator {
     this.#later()
   }
 
-  /** What was cancelled is a message whose producer was not told its offset yet, and which has the own id of one that was asked for. */
+  /**
+   * What was cancelled is a message whose producer was not told its offset yet, and which has the own id of one that
+   * was asked for.
+   */
   #tookOwnId (partition: number, requested: readonly DelayedMessage[]): void {
     const { messages, tell } = this.#options
     const place = messages.placeOf(partition)

@@ -1,7 +1,7 @@
 /**
- * Sends batches to one partition of a topic with delays, in which none, some or all messages are delayed. As Kafka's clients do, it has several
- * under way, sends what failed again, and becomes somebody else when it does not know what became of a batch. Now and then it sends one again
- * that was answered.
+ * Sends batches to one partition of a topic with delays, in which none, some or all messages are delayed. As Kafka's
+ * clients do, it has several under way, sends what failed again, and becomes somebody else when it does not know what
+ * became of a batch. Now and then it sends one again that was answered.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'

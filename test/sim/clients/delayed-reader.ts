@@ -1,6 +1,7 @@
 /**
- * Reads a partition of a topic with delays from its start, while all others work, and now and then deletes what it has read. When they are done it waits until all that is due was
- * delivered, lists what is still pending, and reads up to the end.
+ * Reads a partition of a topic with delays from its start, while all others work, and now and then deletes what it has
+ * read. When they are done it waits until all that is due was delivered, lists what is still pending, and reads up to
+ * the end.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { delayedList } from '../../../src/protocol/apis/delayed-list.ts'

@@ -1,4 +1,7 @@
-/** The consumer groups of one cluster: their members, somebody who commits without being one, and a last look at all offsets. */
+/**
+ * The consumer groups of one cluster: their members, somebody who commits without being one, and a last look at all
+ * offsets.
+ */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { groupPartition } from '../../../src/base/domain/group-partition.ts'
 import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
@@ -55,7 +58,10 @@ export class Groups {
     return this.#members.reduce((sum, { generations }) => sum + generations, 0)
   }
 
-  /** A group has an offset before it has members: without any it may be forgotten when it is empty, and count its generations anew. */
+  /**
+   * A group has an offset before it has members: without any it may be forgotten when it is empty, and count its
+   * generations anew.
+   */
   start (): void {
     for (const outsider of this.#outsiders) this.#begin(outsider)
   }

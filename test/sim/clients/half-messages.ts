@@ -1,6 +1,6 @@
 /**
- * Prepares half messages in one partition of a topic, and decides them: soon, late, again and against each other, by their ids and by the names of
- * their transactions; and when the broker asks.
+ * Prepares half messages in one partition of a topic, and decides them: soon, late, again and against each other, by
+ * their ids and by the names of their transactions; and when the broker asks.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { PendingStatus } from '../../../src/base/domain/pending-status.ts'

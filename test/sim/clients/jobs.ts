@@ -1,6 +1,6 @@
 /**
- * The job queue of one cluster: clients that put jobs, workers that reserve them and do all that can be done with them, or fall silent, and
- * somebody who kicks and pauses tubes. In the end a last worker takes what is left.
+ * The job queue of one cluster: clients that put jobs, workers that reserve them and do all that can be done with them,
+ * or fall silent, and somebody who kicks and pauses tubes. In the end a last worker takes what is left.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'

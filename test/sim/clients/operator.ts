@@ -1,4 +1,7 @@
-/** Somebody who keeps the cluster busy with changes: moves replicas and leaderships, makes and deletes topics, turns settings. */
+/**
+ * Somebody who keeps the cluster busy with changes: moves replicas and leaderships, makes and deletes topics, turns
+ * settings.
+ */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
@@ -19,8 +22,8 @@ export interface OperatorOptions {
   /** Between two changes, about. */
   readonly pauseMs: number
   /**
-   * `settings`: turns settings alone, which is no work for anybody but the controllers. `places`: moves replicas and leaderships alone. Neither is
-   * counted as operations.
+   * `settings`: turns settings alone, which is no work for anybody but the controllers. `places`: moves replicas and
+   * leaderships alone. Neither is counted as operations.
    */
   readonly changes: 'all' | 'settings' | 'places'
 }

@@ -1,7 +1,7 @@
 /**
- * Sends batches to the partitions of a topic, several under way at a time, and sends what failed again until it is answered or
- * given up. Idempotent as Kafka's clients are: what is sent again keeps its sequence. A producer that has given a batch up begins
- * anew under another identity, as nobody knows what became of the batch.
+ * Sends batches to the partitions of a topic, several under way at a time, and sends what failed again until it is
+ * answered or given up. Idempotent as Kafka's clients are: what is sent again keeps its sequence. A producer that has
+ * given a batch up begins anew under another identity, as nobody knows what became of the batch.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'

@@ -1,7 +1,7 @@
 /**
- * Writes to a topic of its own and deletes what it wrote, so that there are logs that do not begin at 0 and followers that must begin
- * anew. What was deleted with success stays deleted: looked at when all faults are over. If the topic is
- * deduplicated, a message that is sent again is left out, also after it was deleted.
+ * Writes to a topic of its own and deletes what it wrote, so that there are logs that do not begin at 0 and followers
+ * that must begin anew. What was deleted with success stays deleted: looked at when all faults are over. If the topic
+ * is deduplicated, a message that is sent again is left out, also after it was deleted.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'

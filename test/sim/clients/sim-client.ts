@@ -1,6 +1,6 @@
 /**
- * What all clients here share: connections that speak real Kafka frames, patience that ends, and a picture of who leads what. In
- * callbacks rather than promises: a client's step is then part of the event that caused it.
+ * What all clients here share: connections that speak real Kafka frames, patience that ends, and a picture of who leads
+ * what. In callbacks rather than promises: a client's step is then part of the event that caused it.
  */
 import type { RandomSource } from '../../../src/base/prng.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'

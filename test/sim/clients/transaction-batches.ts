@@ -1,6 +1,7 @@
 /**
- * The batches of one transaction: several under way at a time, those of a partition in their order, each sent again until it is answered or given
- * up. What cannot be sent again ends the transaction, and its producer decides how to go on.
+ * The batches of one transaction: several under way at a time, those of a partition in their order, each sent again
+ * until it is answered or given up. What cannot be sent again ends the transaction, and its producer decides how to go
+ * on.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'

@@ -1,6 +1,6 @@
 /**
- * The instances of one transactional producer, one after the other: they vanish in the middle of a transaction, fall asleep and wake up when another
- * one has taken their place, or go on beside it.
+ * The instances of one transactional producer, one after the other: they vanish in the middle of a transaction, fall
+ * asleep and wake up when another one has taken their place, or go on beside it.
  */
 import { TransactionalProducer, type TransactionalProducerOptions } from './transactional-producer.ts'
 import type { SimClient } from './sim-client.ts'
@@ -66,7 +66,8 @@ export class TransactionalId {
       ...this.#options,
       client,
       version: client.random.next() < 0.5 ? 1 : 2,
-      // Who has asked after another one got its identity has taken it from that one. Of two that ask at once, either may be the first.
+      // Who has asked after another one got its identity has taken it from that one. Of two that ask at once, either
+      // may be the first.
       introduced: () => {
         for (const one of this.#instances) if (one.introducedMs < instance.requestedMs) one.replace()
       },

@@ -1,6 +1,7 @@
 /**
- * One instance of a transactional producer, from the identity that it asks for to its end. It follows Kafka's rules: of version 1, where
- * partitions are added to a transaction by requests of their own, or of version 2, where each transaction has an epoch of its own.
+ * One instance of a transactional producer, from the identity that it asks for to its end. It follows Kafka's rules: of
+ * version 1, where partitions are added to a transaction by requests of their own, or of version 2, where each
+ * transaction has an epoch of its own.
  *
  * ```
  *  identity -> begin -> (add partitions) -> batches -> all acknowledged -> commit or abort, until that is answered -> begin ...

@@ -1,6 +1,6 @@
 /**
- * A topic in one cluster that transactional producers write to, and others beside them. Some read all of it, some only what is committed; each of
- * the two has a last reader.
+ * A topic in one cluster that transactional producers write to, and others beside them. Some read all of it, some only
+ * what is committed; each of the two has a last reader.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { groupPartition } from '../../../src/base/domain/group-partition.ts'
@@ -132,7 +132,10 @@ export class Transactions {
     return new ChainInput({ client, member, committed: this.#committed, onBatch })
   }
 
-  /** The group has an offset before it has members: without any it may be forgotten when it is empty, and count its generations anew. */
+  /**
+   * The group has an offset before it has members: without any it may be forgotten when it is empty, and count its
+   * generations anew.
+   */
   #beginChain (outsider: GroupClient): void {
     outsider.commit(noMember, [0], errorCode => {
       if (errorCode === ErrorCode.NONE) { for (const id of this.#chain) id.start() }

@@ -1,4 +1,7 @@
-/** Who reads committed messages gets none of a transaction before its commit was asked for, and none at all of one that was aborted. */
+/**
+ * Who reads committed messages gets none of a transaction before its commit was asked for, and none at all of one that
+ * was aborted.
+ */
 import type { Invariant, Violate } from '../invariant.ts'
 import type { Transaction } from '../transaction-observations.ts'
 

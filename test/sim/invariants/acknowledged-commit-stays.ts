@@ -1,6 +1,7 @@
 /**
- * Who asks for a group's offset gets the last one that was acknowledged, or one that was sent later. A commit whose answer was lost may begin to
- * count at any time, but once: when somebody has read it, nobody reads an older one any more.
+ * Who asks for a group's offset gets the last one that was acknowledged, or one that was sent later. A commit whose
+ * answer was lost may begin to count at any time, but once: when somebody has read it, nobody reads an older one any
+ * more.
  */
 import type { Commit, FetchedOffset } from '../group-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -1,4 +1,6 @@
-/** A write that is acknowledged to its client, with acks=all, is committed by then: the very batch, at the very offset. */
+/**
+ * A write that is acknowledged to its client, with acks=all, is committed by then: the very batch, at the very offset.
+ */
 import { entryAt, type GroupView } from '../group-view.ts'
 import type { Acknowledged, Invariant, Violate } from '../invariant.ts'
 

@@ -1,6 +1,7 @@
 /**
- * The body of each pending message can be read on each replica: its files are kept as long as it lives. A replica that was restarted passes once
- * more through times at which messages were pending that have ended since, and whose files are gone: it is looked at from its log's end on.
+ * The body of each pending message can be read on each replica: its files are kept as long as it lives. A replica that
+ * was restarted passes once more through times at which messages were pending that have ended since, and whose files
+ * are gone: it is looked at from its log's end on.
  */
 import { isBody } from '../../../src/pending/body.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'

@@ -1,7 +1,7 @@
 /**
- * What a leader calls committed is on the disks of a majority: of the voters, and in joint consensus of the outgoing ones too. Where not
- * every write is synced, a disk may lose what was acknowledged while the acknowledgement is on its way; whose did knows it, and is in doubt.
- * So does a broker whose files were removed.
+ * What a leader calls committed is on the disks of a majority: of the voters, and in joint consensus of the outgoing
+ * ones too. Where not every write is synced, a disk may lose what was acknowledged while the acknowledgement is on its
+ * way; whose did knows it, and is in doubt. So does a broker whose files were removed.
  */
 import type { MemberId } from '../../../src/base/domain/ids.ts'
 import { hasQuorum } from '../../../src/raft/configuration.ts'
@@ -40,7 +40,8 @@ export class CommittedIsDurable implements Invariant {
     )
     if (last === undefined || possible.length === 0) return
     const alone = possible.some(({ voters, outgoing }) => voters.length === 1 && outgoing.length === 0)
-    // Raft, 5.4.2: an entry of an older term is committed by one of this term behind it. A single voter needs nobody's consent.
+    // Raft, 5.4.2: an entry of an older term is committed by one of this term behind it. A single voter needs nobody's
+    // consent.
     if (last.term !== term && !alone) {
       this.#violate(
         'CommittedIsDurable',
@@ -49,7 +50,8 @@ export class CommittedIsDurable implements Invariant {
         } of term ${last.term} by itself`
       )
     }
-    // A successor has committed it meanwhile, and who acknowledged it to this one may have left the group, and its log, since.
+    // A successor has committed it meanwhile, and who acknowledged it to this one may have left the group, and its log,
+    // since.
     if (isSame(entryAt(group.committed, highWatermark - 1), last)) return
     const holds = (member: MemberId): boolean => {
       // In a cluster a broker's number stands for its member.

@@ -1,6 +1,6 @@
 /**
- * What was committed once stays: no replica commits anything else in its place, every later leader has it, and nobody who has
- * it cuts it off.
+ * What was committed once stays: no replica commits anything else in its place, every later leader has it, and nobody
+ * who has it cuts it off.
  */
 import { indexAt, type Entry, type GroupView, type Moving, type ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
@@ -67,8 +67,8 @@ export class CommittedNeverLost implements Invariant {
   }
 
   /**
-   * Raft, figure 3: what is committed in a term is in the logs of the leaders of all higher terms. Who wins an election late, of a term
-   * that is over, need not have it, and commits nothing.
+   * Raft, figure 3: what is committed in a term is in the logs of the leaders of all higher terms. Who wins an election
+   * late, of a term that is over, need not have it, and commits nothing.
    */
   #checkLeader (group: GroupView, replica: ReplicaView): void {
     const { committed, committedIn } = group

@@ -1,4 +1,7 @@
-/** What a log called durable, and was not told to cut off, is there in the broker's next run, whatever ended the last one. */
+/**
+ * What a log called durable, and was not told to cut off, is there in the broker's next run, whatever ended the last
+ * one.
+ */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 

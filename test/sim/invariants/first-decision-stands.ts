@@ -1,6 +1,6 @@
 /**
- * Whoever decides a half message is told the same: it was delivered, and where, or rolled back. The one is read once, the other never, and one
- * that nobody decided is not read either.
+ * Whoever decides a half message is told the same: it was delivered, and where, or rolled back. The one is read once,
+ * the other never, and one that nobody decided is not read either.
  */
 import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
 import type { HalfDecided, HalfEnd, HalfMessage } from '../delayed-observations.ts'

@@ -1,4 +1,7 @@
-/** A job that was taken is there until somebody deletes it, and after that never again; it has a number that no other job ever had. */
+/**
+ * A job that was taken is there until somebody deletes it, and after that never again; it has a number that no other
+ * job ever had.
+ */
 import type { JobDeleted, JobHeld, JobsEnded, JobsStored } from '../job-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

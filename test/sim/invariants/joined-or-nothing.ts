@@ -1,6 +1,6 @@
 /**
- * An entry that was appended together with a batch counts exactly if that batch stands behind it: no message ends undelivered, and none is there
- * of a batch whose rest is not.
+ * An entry that was appended together with a batch counts exactly if that batch stands behind it: no message ends
+ * undelivered, and none is there of a batch whose rest is not.
  */
 import type { PendingStore } from '../../../src/pending/store.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

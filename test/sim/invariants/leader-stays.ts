@@ -1,12 +1,16 @@
 /**
- * A leader that reaches a majority keeps its place: who cannot hear it, and only that one, must not get itself elected (pre-vote,
- * and votes that are withheld while a leader is heard). Only where check-quorum is on, and no change was asked for.
+ * A leader that reaches a majority keeps its place: who cannot hear it, and only that one, must not get itself elected
+ * (pre-vote, and votes that are withheld while a leader is heard). Only where check-quorum is on, and no change was
+ * asked for.
  */
 import { hasQuorum } from '../../../src/raft/configuration.ts'
 import type { GroupView, Moving, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
-/** Whether nothing has gone wrong with a broker for a while: its machine, its disk, its clocks, its way to each other such broker. */
+/**
+ * Whether nothing has gone wrong with a broker for a while: its machine, its disk, its clocks, its way to each other
+ * such broker.
+ */
 export type IsSound = (broker: number) => boolean
 
 export class LeaderStays implements Invariant {
@@ -19,8 +23,9 @@ export class LeaderStays implements Invariant {
   }
 
   /**
-   * Looked at when a leader steps down, and when another one is elected while it leads; not later: what was wrong then may have been
-   * right since, and a group that has nobody may take its time (a voter that may have forgotten waits for the others).
+   * Looked at when a leader steps down, and when another one is elected while it leads; not later: what was wrong then
+   * may have been right since, and a group that has nobody may take its time (a voter that may have forgotten waits for
+   * the others).
    */
   moved (group: GroupView, replica: ReplicaView, before: Moving): void {
     const led = before.role === 'leader'
@@ -38,7 +43,10 @@ export class LeaderStays implements Invariant {
     }
   }
 
-  /** Only a leader that has committed something in its term: one that was elected a moment ago meets promises that were given before. */
+  /**
+   * Only a leader that has committed something in its term: one that was elected a moment ago meets promises that were
+   * given before.
+   */
   #check (
     group: GroupView,
     { broker, configurations, entries, highWatermark }: ReplicaView,

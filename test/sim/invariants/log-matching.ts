@@ -1,6 +1,7 @@
 /**
- * Raft's log matching: two logs that hold an entry of the same offset and term are the same up to there. Checked entry by entry:
- * what has the same offset and term must be the same batch behind the same batch, and so on down by induction.
+ * Raft's log matching: two logs that hold an entry of the same offset and term are the same up to there. Checked entry
+ * by entry: what has the same offset and term must be the same batch behind the same batch, and so on down by
+ * induction.
  */
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -1,6 +1,7 @@
 /**
- * No queue of a broker fills up: what waits in mailboxes is bounded by admission at the edge, far below the size at which they
- * refuse. Looked at whenever something is put into one, and once more at the end, when nothing may be left waiting.
+ * No queue of a broker fills up: what waits in mailboxes is bounded by admission at the edge, far below the size at
+ * which they refuse. Looked at whenever something is put into one, and once more at the end, when nothing may be left
+ * waiting.
  */
 import type { SystemStats } from '../../../src/runtime/system-options.ts'
 import type { Invariant, Violate } from '../invariant.ts'

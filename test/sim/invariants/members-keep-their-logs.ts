@@ -1,4 +1,6 @@
-/** Nobody removes the files of a replica that the group still counts on, by the newest configuration that is committed. */
+/**
+ * Nobody removes the files of a replica that the group still counts on, by the newest configuration that is committed.
+ */
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

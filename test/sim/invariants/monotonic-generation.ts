@@ -1,4 +1,7 @@
-/** A generation of a group is given out once: all who are in it have the same leader, and are those whom the leader was told of. */
+/**
+ * A generation of a group is given out once: all who are in it have the same leader, and are those whom the leader was
+ * told of.
+ */
 import type { Joined } from '../group-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

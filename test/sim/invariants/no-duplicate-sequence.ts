@@ -1,4 +1,7 @@
-/** An idempotent producer's batch is committed once, and its sequences have no gaps: the batches of one id follow each other. */
+/**
+ * An idempotent producer's batch is committed once, and its sequences have no gaps: the batches of one id follow each
+ * other.
+ */
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

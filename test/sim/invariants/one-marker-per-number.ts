@@ -1,6 +1,6 @@
 /**
- * In each partition, each transaction of a producer has one marker, they stand in the order of its transactions, and no batch of an earlier epoch
- * stands behind a marker.
+ * In each partition, each transaction of a producer has one marker, they stand in the order of its transactions, and no
+ * batch of an earlier epoch stands behind a marker.
  */
 import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -1,4 +1,7 @@
-/** No partition belongs to two members in one generation of a group, and who has an older generation commits nothing once a newer one was told. */
+/**
+ * No partition belongs to two members in one generation of a group, and who has an older generation commits nothing
+ * once a newer one was told.
+ */
 import type { Assigned, Commit, Joined } from '../group-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

@@ -1,4 +1,7 @@
-/** When a log is opened, the snapshot of its producers' sequences names batches that stand in it: not those of a tail that was cut. */
+/**
+ * When a log is opened, the snapshot of its producers' sequences names batches that stand in it: not those of a tail
+ * that was cut.
+ */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { sequencesIn } from '../snapshot.ts'

@@ -1,4 +1,7 @@
-/** Who begins its log anew is told of members that are committed: it cannot take back what the log that it gets does not hold. */
+/**
+ * Who begins its log anew is told of members that are committed: it cannot take back what the log that it gets does not
+ * hold.
+ */
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { configurationsIn } from '../snapshot.ts'

@@ -1,6 +1,6 @@
 /**
- * Replicas that have taken in the same have the same pending messages: those that the committed entries make. A store that was read from a file is
- * right once it has taken in all that was committed by then.
+ * Replicas that have taken in the same have the same pending messages: those that the committed entries make. A store
+ * that was read from a file is right once it has taken in all that was committed by then.
  */
 import type { PendingStore } from '../../../src/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'

@@ -1,4 +1,7 @@
-/** Each replica knows of its log's transactions what the log says: which are open, what was aborted, and how many of a producer have ended. */
+/**
+ * Each replica knows of its log's transactions what the log says: which are open, what was aborted, and how many of a
+ * producer have ended.
+ */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { transactionsIn, transactionsOf } from '../transaction-view.ts'

@@ -1,6 +1,6 @@
 /**
- * Whoever starts with a file of rows, and goes on with the log from where that begins, has the right pending messages: looked at for every file,
- * as few of them are ever read.
+ * Whoever starts with a file of rows, and goes on with the log from where that begins, has the right pending messages:
+ * looked at for every file, as few of them are ever read.
  */
 import { RowsReader } from '../../../src/pending/rows-file.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'

@@ -1,4 +1,6 @@
-/** Raft's election safety: at most one member leads in a term. A leader that comes back after a restart is another one. */
+/**
+ * Raft's election safety: at most one member leads in a term. A leader that comes back after a restart is another one.
+ */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

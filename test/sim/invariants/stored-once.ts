@@ -1,4 +1,7 @@
-/** A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have the same own id. */
+/**
+ * A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have
+ * the same own id.
+ */
 import { ControlType } from '../../../src/record/control-types.ts'
 import type { PutResponse } from '../delayed-observations.ts'
 import type { GroupView } from '../group-view.ts'

@@ -1,6 +1,7 @@
 /**
- * What aborted transactions left in a log that is rolled, cut, deleted from, killed, without power, or closed, while it goes from memory into
- * files beside closed segments, which may be lost or damaged: readers of committed messages must get what a plain list of the log says.
+ * What aborted transactions left in a log that is rolled, cut, deleted from, killed, without power, or closed, while it
+ * goes from memory into files beside closed segments, which may be lost or damaged: readers of committed messages must
+ * get what a plain list of the log says.
  */
 import { fileAborted, filingPace } from '../../../src/actors/partition/aborted-filing.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'

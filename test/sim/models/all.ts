@@ -1,4 +1,7 @@
-/** Random walks of one part of a broker: they reach in milliseconds what whole brokers come to once in thousands of seeds. */
+/**
+ * Random walks of one part of a broker: they reach in milliseconds what whole brokers come to once in thousands of
+ * seeds.
+ */
 import { runAbortedFilesModel } from './aborted-files-model.ts'
 import { runCoordinatorModel } from './coordinator-model.ts'
 import { runDeletionsModel } from './deletions-model.ts'

@@ -1,6 +1,7 @@
 /**
- * Producers with transactions at a coordinator that changes, whose markers, answers and requests are lost, late and doubled, and whose
- * participants are plain lists. Two producers may share a transactional id, so that each is a zombie now and then.
+ * Producers with transactions at a coordinator that changes, whose markers, answers and requests are lost, late and
+ * doubled, and whose participants are plain lists. Two producers may share a transactional id, so that each is a zombie
+ * now and then.
  */
 import type { TransactionMarker, TransactionReply } from '../../../src/actors/transactions/messages.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
@@ -25,7 +26,10 @@ class Partition {
   readonly open = new Map<number, { readonly epoch: number, readonly number: number, readonly written: Written[] }>()
   readonly #ended = new Map<number, number>()
 
-  /** @param number  of the transaction, as the coordinator has said; undefined: it was not asked. @returns whether it is written */
+  /**
+   * @param number  of the transaction, as the coordinator has said; undefined: it was not asked. @returns whether it is
+   *   written
+   */
   write ({ producerId, epoch }: Identity, tag: number, number?: number): boolean {
     let open = this.open.get(producerId)
     if (number === undefined && open?.epoch !== epoch) return false

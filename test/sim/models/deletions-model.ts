@@ -1,6 +1,7 @@
 /**
- * A partition whose records are deleted while its brokers die, lose power, are cut off, and their disks are slow, full or failing. Nobody may
- * lose a record that was acknowledged unless it was deleted after it had been sent, and what was deleted stays so.
+ * A partition whose records are deleted while its brokers die, lose power, are cut off, and their disks are slow, full
+ * or failing. Nobody may lose a record that was acknowledged unless it was deleted after it had been sent, and what was
+ * deleted stays so.
  */
 import { PartitionCluster, type Replying } from '../../actors/partition/replicated-kit.ts'
 import { recordsIn } from '../../broker/requests.ts'
@@ -122,7 +123,8 @@ class DeletionsModel {
     const [failing, code] = how.split(' ')
     this.deeds.push(`${how} at ${node.member}`)
     let failures = 1
-    // A truncation that is not synced may be undone by a loss of power. Then the log counts as damaged, which these replicas cannot repair.
+    // A truncation that is not synced may be undone by a loss of power. Then the log counts as damaged, which these
+    // replicas cannot repair.
     const fails = (path: string): boolean =>
       path.endsWith('.log') && node.log.rejection !== 'truncating' && node.log.rejection !== 'broken'
     node.disk.fault = (operation, path) => operation === failing && fails(path) && failures-- > 0 ? code : undefined

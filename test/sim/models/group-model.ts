@@ -1,7 +1,8 @@
 /**
- * One Raft group whose brokers die, lose power, lose their logs, are cut off, delete old batches and change who they are. Besides what is
- * committed, the word of each is looked at: whoever begins anew is told of members that are committed, who becomes a voter has said that it
- * forgot nothing, and a read that was confirmed sees all that was committed before it was asked for.
+ * One Raft group whose brokers die, lose power, lose their logs, are cut off, delete old batches and change who they
+ * are. Besides what is committed, the word of each is looked at: whoever begins anew is told of members that are
+ * committed, who becomes a voter has said that it forgot nothing, and a read that was confirmed sees all that was
+ * committed before it was asked for.
  */
 import type { MemberId, Offset } from '../../../src/base/domain/ids.ts'
 import type { Replica } from '../../../src/replica/replica.ts'

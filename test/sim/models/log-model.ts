@@ -1,7 +1,8 @@
 /**
- * One log under leaders of any history: appended to, cut, filled again with older or newer terms, rolled, deleted from, on a disk whose
- * syncs fail; killed, without power, or closed, and opened again. After each step the log must say what a plain list of its batches says:
- * the terms, the batches themselves, and what their owner derives from snapshot and replay.
+ * One log under leaders of any history: appended to, cut, filled again with older or newer terms, rolled, deleted from,
+ * on a disk whose syncs fail; killed, without power, or closed, and opened again. After each step the log must say what
+ * a plain list of its batches says: the terms, the batches themselves, and what their owner derives from snapshot and
+ * replay.
  */
 import type { Offset, Term } from '../../../src/base/domain/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'

@@ -1,6 +1,6 @@
 /**
- * What a partition remembers of its idempotent producers while its log grows, is cut, and is taken over from a snapshot: the next batch of
- * each is taken, and one that was cut off is no duplicate.
+ * What a partition remembers of its idempotent producers while its log grows, is cut, and is taken over from a
+ * snapshot: the next batch of each is taken, and one that was cut off is no duplicate.
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'

@@ -1,7 +1,7 @@
 /**
- * What one broker keeps on its disk, by the metadata log: replicas are given to it, taken away and given back while it lags behind, and it
- * starts again with less than it had replayed. Files may only go if the whole log, as it was committed when their partition was stopped,
- * or when the broker started, did not want them there.
+ * What one broker keeps on its disk, by the metadata log: replicas are given to it, taken away and given back while it
+ * lags behind, and it starts again with less than it had replayed. Files may only go if the whole log, as it was
+ * committed when their partition was stopped, or when the broker started, did not want them there.
  */
 import { Forwards } from '../../../src/actors/controller/forwards.ts'
 import { LocalReplicas } from '../../../src/actors/controller/local-replicas.ts'

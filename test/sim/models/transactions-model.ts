@@ -1,7 +1,8 @@
 /**
- * What a partition says of its transactions while its log grows, is committed, is cut, loses its beginning, and is taken over from a
- * snapshot, beside a plain list of the log's batches: how far readers of committed messages may go, what they must not see, and which
- * batches and markers are late. What was aborted in closed segments goes into files meanwhile.
+ * What a partition says of its transactions while its log grows, is committed, is cut, loses its beginning, and is
+ * taken over from a snapshot, beside a plain list of the log's batches: how far readers of committed messages may go,
+ * what they must not see, and which batches and markers are late. What was aborted in closed segments goes into files
+ * meanwhile.
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'

@@ -1,6 +1,7 @@
 /**
- * The file of terms and votes: several groups save theirs while writes, syncs and renames fail, the process is killed and power is lost.
- * What was called saved, and what a start has found, is there at the next start, unless something newer is.
+ * The file of terms and votes: several groups save theirs while writes, syncs and renames fail, the process is killed
+ * and power is lost. What was called saved, and what a start has found, is there at the next start, unless something
+ * newer is.
  */
 import type { Term } from '../../../src/base/domain/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'

@@ -1,4 +1,7 @@
-/** TxnOffsetCommit in every version: what the group's coordinator is asked, and the errors that clients of that version understand. */
+/**
+ * TxnOffsetCommit in every version: what the group's coordinator is asked, and the errors that clients of that version
+ * understand.
+ */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
