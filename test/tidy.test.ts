@@ -145,6 +145,7 @@ const entries = [
 const testSupport: ReadonlySet<string> = new Set<string>([])
 
 const linesMax = 700
+const columnsMax = 120
 const sources = globSync('src/**/*.ts').map(path => path.replaceAll('\\', '/')).sort()
 const text = new Map(sources.map(path => [path, readFileSync(path, 'utf8')]))
 
@@ -348,6 +349,14 @@ t.test('property tests share the settings in test/properties.ts', async t => {
     path !== 'test/properties.ts' && / from 'fast-check'$/m.test(readFileSync(path, 'utf8'))
   )
   t.same(own, [])
+})
+
+// The formatter leaves comments and strings as they are.
+t.test('no line of a source file is too wide', async t => {
+  const wide = sources.flatMap(path =>
+    text.get(path)!.split('\n').flatMap((line, index) => line.length > columnsMax ? [`${path}:${index + 1}`] : [])
+  )
+  t.same(wide, [])
 })
 
 t.test('no source file is too long', async t => {
