@@ -37,7 +37,7 @@ class Thread {
 
   /** @param dues  milliseconds from the beginning */
   add (owner: number, dues: readonly number[]): void {
-    this.tell({ kind: 'wheel-add', owner, items: dues.map((_, i) => i), dues: dues.map(due => 1_000_000 + due) })
+    this.tell({ kind: 'wheel-add', owner, items: dues.map((_, i) => i), dueTimes: dues.map(due => 1_000_000 + due) })
   }
 
   run (untilMs: number): void {

@@ -31,7 +31,7 @@ t.test('a failed sync cuts what was not durable, and a later power loss keeps wh
     [host.log.logEndOffset, host.log.durableEndOffset, host.log.rejection, host.log.unflushedBytes],
     [2, 2, 'sync-failed', 0]
   )
-  t.throws(() => host.append(batchOf(1, 1)), /refuses/)
+  t.throws(() => host.append(batchOf(1, 1)), /the log accepts appends/)
   await host.settle(() => host.events.includes('ready'))
   host.append(batchOf(1, 60), 2)
   await host.flush()

@@ -111,7 +111,7 @@ t.test('a log begins anew', async t => {
   const { host, disk } = await filled(1)
   host.log.restart(restart, host)
   t.equal(host.log.rejection, 'truncating')
-  t.throws(() => host.append(batchOf(1, 1)), /refuses/)
+  t.throws(() => host.append(batchOf(1, 1)), /the log accepts appends/)
   await host.waitFor('truncated')
   await compareNew({ host, disk, snapshots: [states], replayed: [] }, t)
   t.same(await disk.list(directory), [
