@@ -20,7 +20,6 @@ import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts
 import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
-const claimsMax = 100_000
 /** Limits the bodies in one response. A larger body is returned alone. */
 const claimBytesMax = 1 << 20
 export const claimJobsMax = 1000
@@ -198,7 +197,7 @@ export class Claims {
   }
 
   #isFull (names: readonly string[]): boolean {
-    const { reservations, jobLimits: { reservationsMax, tubesMax } } = this.#options
+    const { reservations, jobLimits: { claimsMax, reservationsMax, tubesMax } } = this.#options
     if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
     // A claim creates the tubes that it names. Its limit is higher, so that workers can wait while puts are at theirs.
     const tubes = this.#options.tubes()

@@ -2,6 +2,8 @@
 export interface JobLimits {
   /** The maximum number of tubes with jobs. Each takes about 1 KiB. */
   readonly tubesMax: number
+  /** The maximum number of claims without a response. */
+  readonly claimsMax: number
   /** The maximum number of reservations. Each takes about 250 bytes. */
   readonly reservationsMax: number
   /** Statistics are kept for at least this many jobs. */
@@ -16,6 +18,7 @@ export interface JobLimits {
 export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
   return {
     tubesMax: Math.floor(heapBytes / 4096),
+    claimsMax: 100_000,
     reservationsMax: Math.floor(heapBytes / 2048),
     historiesMax: Math.floor(heapBytes / 16_384),
     idempotencyKeysBytesMax: 512 << 20,

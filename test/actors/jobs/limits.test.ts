@@ -67,16 +67,14 @@ t.test('the statistics that changed longest ago are forgotten', async t => {
 })
 
 t.test('claims whose responses wait for a commit count towards the limit', async t => {
-  const jobs = await setUp()
+  const jobs = await limited({ claimsMax: 3 })
   await jobs.put('x')
   const commit = await jobs.holdCommits()
   const first = jobs.send(jobs.claimRequest())
-  for (let round = 0; round < 100; round++) {
-    for (let i = 0; i < 1000; i++) jobs.send(jobs.claimRequest())
-    await jobs.cluster.run(1)
-  }
+  const others = [jobs.send(jobs.claimRequest()), jobs.send(jobs.claimRequest())]
+  await jobs.cluster.run(100)
   t.match(await jobs.call(jobs.claimRequest()), throttled)
   await commit()
-  t.match(first(), { errorCode: ErrorCode.NONE })
+  for (const response of [first, ...others]) t.match(response(), { errorCode: ErrorCode.NONE })
   t.same(await jobs.claim(), [])
 })
