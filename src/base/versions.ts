@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 8 } as const
+export const featureRange = { min: 1, max: 9 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -30,6 +30,13 @@ export const dedupLevel = 7
  * From this level on, jobs can be postponed and their crashes are counted. Earlier versions cannot replay the count.
  */
 export const jobCrashesLevel = 8
+
+/**
+ * From this level on, topics can be compacted, carry the broker's timestamps, store batches uncompressed, and have a
+ * `min.insync.replicas` above their replica count. Earlier versions would ignore or misread these settings, and delete
+ * the keys of a compacted topic by retention.
+ */
+export const compactionLevel = 9
 
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
@@ -43,5 +50,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   5: 'transactions',
   6: 'ordered messages',
   7: 'deduplication of messages',
-  8: 'postponed jobs, and a count of the crashes of each job'
+  8: 'postponed jobs, and a count of the crashes of each job',
+  9: 'log compaction, and log-append timestamps'
 }

@@ -1,8 +1,8 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
 import type { BrokerConfig } from '../base/config/config.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
-import { dedupMessagesMax, topicSetting } from '../base/config/topic-config.ts'
-import type { PartitionConfig } from '../actors/partition/messages.ts'
+import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../base/config/topic-config.ts'
+import type { CompactionConfig, PartitionConfig } from '../actors/partition/messages.ts'
 import type { LogConfig } from '../log/log.ts'
 
 type TopicConfig = Readonly<Record<string, string>>
@@ -27,12 +27,14 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
 
 /** @param topic  the topic's own settings, which override the broker's */
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
-  const keepsAll = topic['cleanup.policy'] === ''
+  const keepsAll = !hasCleanupPolicy(topic, 'delete')
+  // Only closed segments are compacted, so the maximum lag also limits how long a segment stays open.
+  const lagMsMax = hasCleanupPolicy(topic, 'compact') ? number(config, topic, 'max.compaction.lag.ms') : Infinity
   const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
   return {
     ...flushing(config, topic),
     segmentBytesMax: Math.min(number(config, topic, 'segment.bytes'), holdsJobs ? jobsSegmentBytesMax : Infinity),
-    segmentMs: number(config, topic, 'segment.ms'),
+    segmentMs: Math.min(number(config, topic, 'segment.ms'), lagMsMax),
     indexIntervalBytes: Math.max(indexIntervalBytesMin, number(config, topic, 'index.interval.bytes')),
     retentionMs: keepsAll ? -1 : number(config, topic, 'retention.ms'),
     retentionBytes: keepsAll ? -1 : number(config, topic, 'retention.bytes')
@@ -69,9 +71,21 @@ function dedupConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig
   }
 }
 
+export function compactionConfig (config: BrokerConfig, topic: TopicConfig): CompactionConfig {
+  return {
+    isEnabled: hasCleanupPolicy(topic, 'compact'),
+    deletes: hasCleanupPolicy(topic, 'delete'),
+    dirtyRatioMin: number(config, topic, 'min.cleanable.dirty.ratio'),
+    lagMsMin: number(config, topic, 'min.compaction.lag.ms'),
+    lagMsMax: number(config, topic, 'max.compaction.lag.ms'),
+    deleteRetentionMs: number(config, topic, 'delete.retention.ms')
+  }
+}
+
 export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {
   return {
     ...logConfig(config, topic),
+    compaction: compactionConfig(config, topic),
     batchBytesMax: number(config, topic, 'max.message.bytes'),
     minInsyncReplicas: number(config, topic, 'min.insync.replicas'),
     timestampAfterMaxMs: number(config, topic, 'message.timestamp.after.max.ms'),

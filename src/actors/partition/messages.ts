@@ -210,7 +210,24 @@ export interface PartitionConfigured extends Message {
   readonly config: Readonly<Record<string, string>>
 }
 
+export interface CompactionConfig {
+  /** Whether `cleanup.policy` includes `compact`. */
+  readonly isEnabled: boolean
+  /** Whether `cleanup.policy` includes `delete`. Without it, the configuration has no retention limits. */
+  readonly deletes: boolean
+  /** The share of uncompacted bytes at which compaction starts, `min.cleanable.dirty.ratio`. */
+  readonly dirtyRatioMin: number
+  /** The age below which a record is not compacted, `min.compaction.lag.ms`. */
+  readonly lagMsMin: number
+  /** The age at which a record is compacted regardless of the dirty share, `max.compaction.lag.ms`. */
+  readonly lagMsMax: number
+  /** The minimum time for which a tombstone outlives the values that it deleted, `delete.retention.ms`. */
+  readonly deleteRetentionMs: number
+}
+
 export interface PartitionConfig extends LogConfig {
+  /** Every topic has these, because a replica may apply a compaction entry before it learns the topic's new policy. */
+  readonly compaction: CompactionConfig
   /** The maximum size of a batch in bytes, `max.message.bytes`. */
   readonly batchBytesMax: number
   /** The number of voters that must hold a batch before acks=all is acknowledged, `min.insync.replicas`. */

@@ -7,7 +7,7 @@
  * RingMQ does not have, so every valid value is accepted without effect.
  */
 import type { BrokerConfig } from './config.ts'
-import { readValue, type ReadValue, type ValueRange } from './setting-value.ts'
+import { listElements, readValue, type ReadValue, type ValueRange } from './setting-value.ts'
 import { durationWarning, parseDuration, parseSize, retentionWarning } from '../text/units.ts'
 
 export interface TopicSetting extends ValueRange {
@@ -30,7 +30,6 @@ export const dedupMessagesMax = 500_000
 /** The largest int64, which means "never" in Kafka's settings. */
 const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
-const compacted = 'Applies to compacted topics, which RingMQ does not support yet.'
 const tiered = 'Applies to tiered storage, which RingMQ does not support yet.'
 const throttled = "Selects replicas for Kafka's replication throttle, which RingMQ does not have; " +
   '`replication_throttle` limits all replicas that are behind.'
@@ -39,11 +38,11 @@ export const topicSettings: readonly TopicSetting[] = [
   {
     name: 'cleanup.policy',
     type: 'list',
-    values: ['delete'],
+    values: ['compact', 'delete'],
     fallback: 'delete',
     brokerWide: 'log.cleanup.policy',
-    doc: 'What happens to old segments; an empty list keeps them for ever.',
-    reason: 'topics cannot be compacted yet'
+    doc: 'What happens to old records: `delete` applies retention, `compact` keeps the newest record of each key, ' +
+      'and an empty list keeps everything.'
   },
   {
     name: 'retention.ms',
@@ -338,8 +337,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: '86400000',
     brokerWide: 'log.cleaner.delete.retention.ms',
-    idle: true,
-    doc: compacted
+    doc: 'Minimum time in milliseconds for which a compacted topic keeps a tombstone after its older values are gone.'
   },
   {
     name: 'min.compaction.lag.ms',
@@ -347,8 +345,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: '0',
     brokerWide: 'log.cleaner.min.compaction.lag.ms',
-    idle: true,
-    doc: compacted
+    doc: 'Minimum age in milliseconds of a record before it is compacted.'
   },
   {
     name: 'max.compaction.lag.ms',
@@ -356,8 +353,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: never,
     brokerWide: 'log.cleaner.max.compaction.lag.ms',
-    idle: true,
-    doc: compacted
+    doc: 'Age in milliseconds at which a record is compacted regardless of `min.cleanable.dirty.ratio`.'
   },
   {
     name: 'min.cleanable.dirty.ratio',
@@ -366,8 +362,7 @@ export const topicSettings: readonly TopicSetting[] = [
     max: 1,
     fallback: '0.5',
     brokerWide: 'log.cleaner.min.cleanable.ratio',
-    idle: true,
-    doc: compacted
+    doc: 'Share of the closed segments, by size, that must be uncompacted before compaction starts.'
   },
   {
     name: 'local.retention.ms',
@@ -416,6 +411,11 @@ const byName = new Map(topicSettings.map(setting => [setting.name, setting]))
 const removed = new Set(['message.format.version', 'message.timestamp.difference.max.ms'])
 
 export const topicSetting = (name: string): TopicSetting | undefined => byName.get(name)
+
+/** Returns whether the `cleanup.policy` in a topic's own settings includes this policy. */
+export function hasCleanupPolicy (config: Readonly<Record<string, string>>, policy: 'compact' | 'delete'): boolean {
+  return listElements(config['cleanup.policy'] ?? 'delete').includes(policy)
+}
 
 /** Returns the value in its stored form, or the reason why it is rejected. */
 export function readTopicSetting (name: string, text: string): ReadValue {

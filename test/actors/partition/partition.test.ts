@@ -19,6 +19,8 @@ import type {
   TopicId
 } from '../../../src/base/domain/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import { brokerConfig } from '../../../src/base/config/config.ts'
+import { compactionConfig } from '../../../src/broker/partition-config.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../../src/log/log.ts'
 import { votersOnly } from '../../../src/raft/configuration.ts'
@@ -75,6 +77,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       timestampAfterMaxMs: 3_600_000,
       timestampBeforeMaxMs: Infinity,
       checkRecords: true,
+      compaction: compactionConfig(brokerConfig(), {}),
       delaysByHeaders: false,
       delayMsMax: 0,
       pendingRowsMax: 0,

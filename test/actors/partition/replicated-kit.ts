@@ -13,6 +13,8 @@ import { readsOf } from '../../../src/actors/pending/reads.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
 import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
+import { brokerConfig } from '../../../src/base/config/config.ts'
+import { compactionConfig } from '../../../src/broker/partition-config.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
 import type { LeaderElected } from '../../../src/replica/placement-messages.ts'
@@ -92,6 +94,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           timestampAfterMaxMs: Infinity,
           timestampBeforeMaxMs: Infinity,
           checkRecords: true,
+          compaction: compactionConfig(brokerConfig(), more),
           halfTimeoutMs: 1000,
           halfCheckMs: 1000,
           halfChecksMax: 2,

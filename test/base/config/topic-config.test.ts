@@ -80,6 +80,8 @@ t.test('values are read as Kafka reads them', t => {
     ['compression.type', ' producer ', 'producer'],
     ['compression.type', 'zstd', 'zstd'],
     ['cleanup.policy', '', ''],
+    ['cleanup.policy', 'compact', 'compact'],
+    ['cleanup.policy', 'compact, delete', 'compact,delete'],
     ['cleanup.policy', 'delete, delete', 'delete'],
     ['min.cleanable.dirty.ratio', ' .5f ', '0.5'],
     ['ringmq.delay', 'True', 'true'],
@@ -114,7 +116,10 @@ t.test('values are read as Kafka reads them', t => {
     ['preallocate', 'yes', '', 'true'],
     ['compression.type', 'Producer', 'none', 'uncompressed'],
     ['message.timestamp.type', 'createtime', 'LogAppendTime'],
-    ['cleanup.policy', 'DELETE', 'compact', 'compact,delete', 'delete,', ','],
+    ['cleanup.policy', 'DELETE', 'Compact', 'compact;delete', 'delete,', ','],
+    ['delete.retention.ms', '-1'],
+    ['min.compaction.lag.ms', '-1'],
+    ['max.compaction.lag.ms', '0'],
     ['min.cleanable.dirty.ratio', '1.5', '', '-1', 'x'],
     ['leader.replication.throttled.replicas', 'x', '0:1,'],
     ['unclean.leader.election.enable', 'true'],
@@ -136,7 +141,7 @@ t.test('values are read as Kafka reads them', t => {
       t.ok(problem!.length < 400, 'a message of a length that can be sent')
     }
   }
-  t.match(readTopicSetting('cleanup.policy', 'compact').problem, /cannot be compacted yet/, 'the reason is told')
+  t.match(readTopicSetting('remote.storage.enable', 'true').problem, /no tiered storage/, 'the reason is told')
   t.match(readTopicSetting('message.format.version', '3.0').problem, /removed in Kafka 4/)
   t.end()
 })

@@ -1,8 +1,8 @@
 /** Applies requested changes to a topic's settings, and validates the result. */
 import { pendingProblem } from '../../../base/domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../base/config/setting-value.ts'
-import { readTopicSetting, topicSetting } from '../../../base/config/topic-config.ts'
-import { dedupLevel } from '../../../base/versions.ts'
+import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../base/config/topic-config.ts'
+import { compactionLevel, dedupLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 
 type Config = Readonly<Record<string, string>>
@@ -39,22 +39,35 @@ export function alteredConfig (
 /** Returns why this topic cannot have these settings, or undefined if it can. */
 export function configProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
   return insyncProblem(config, replicas) ??
-    (config['ringmq.delay'] === 'true' ? delayProblem(config, featureLevel) : undefined) ??
-    dedupProblem(config, featureLevel)
+    (hasCleanupPolicy(config, 'compact') ? compactionProblem(config, featureLevel) : undefined) ??
+    (config['ringmq.delay'] === 'true' ? pendingProblem(featureLevel) : undefined) ??
+    (isDeduplicated(config) ? levelProblem('ringmq.dedup', dedupLevel, featureLevel) : undefined)
 }
 
-function dedupProblem ({ 'ringmq.dedup': by = 'off' }: Config, featureLevel: number): string | undefined {
-  if (by === 'off' || featureLevel >= dedupLevel) return undefined
-  return `ringmq.dedup needs feature level ${dedupLevel}, and the cluster is at level ${featureLevel}; ` +
+const isDeduplicated = (config: Config): boolean => (config['ringmq.dedup'] ?? 'off') !== 'off'
+
+function levelProblem (setting: string, neededLevel: number, featureLevel: number): string | undefined {
+  if (featureLevel >= neededLevel) return undefined
+  return `${setting} needs feature level ${neededLevel}, and the cluster is at level ${featureLevel}; ` +
     'after all brokers are upgraded, run: ringmq cluster upgrade'
 }
 
-function delayProblem (config: Config, featureLevel: number): string | undefined {
-  const isCompacted = listElements(config['cleanup.policy'] ?? '').includes('compact')
-  return isCompacted
-    ? 'ringmq.delay and cleanup.policy=compact exclude each other: ' +
+function compactionProblem (config: Config, featureLevel: number): string | undefined {
+  if (config['ringmq.delay'] === 'true') {
+    return 'ringmq.delay and cleanup.policy=compact exclude each other: ' +
       'compaction would remove messages before they are delivered'
-    : pendingProblem(featureLevel)
+  }
+  if (isDeduplicated(config)) {
+    return 'ringmq.dedup and cleanup.policy=compact exclude each other: ' +
+      'deduplication would drop a write that returns a key to an earlier value; set ringmq.dedup=off'
+  }
+  return lagProblem(config) ?? levelProblem('cleanup.policy=compact', compactionLevel, featureLevel)
+}
+
+function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': max }: Config): string | undefined {
+  return Number(min) > Number(max)
+    ? `min.compaction.lag.ms is ${min}, which is above max.compaction.lag.ms, ${max}`
+    : undefined
 }
 
 function insyncProblem (config: Config, replicas: number): string | undefined {

@@ -185,7 +185,7 @@ t.test('messages can be delayed where every broker knows pending messages, and n
     /exclude each other/
   )
   t.equal(
-    configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, { replicas: 1, featureLevel: 3 }),
+    configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, { replicas: 1, featureLevel: 9 }),
     undefined
   )
 })
@@ -221,7 +221,9 @@ t.test('settings that are lists grow and shrink', async t => {
     'no list grows without end'
   )
   t.match(alter({}, 'append', 'cleanup.policy', 'delete'), { config: { 'cleanup.policy': 'delete' } }, 'to the default')
-  t.match(alter({}, 'append', 'cleanup.policy', 'compact'), { problem: /cannot be compacted yet/ })
+  t.match(alter({}, 'append', 'cleanup.policy', 'compact'), {
+    problem: /^cleanup.policy=compact needs feature level 9/
+  })
   t.match(
     alter({}, 'subtract', 'cleanup.policy', 'delete'),
     { config: { 'cleanup.policy': '' } },
