@@ -7,6 +7,7 @@
  * | 2 | Kafka's LeaderChangeMessage, version 0: a leader's term begins |
  * | 100 | MessagePack {voters, outgoing, learners, generation?}: the Raft group's membership from here on |
  * | 101 | MessagePack {offset}: the records below this offset are deleted |
+ * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -23,10 +24,19 @@ interface GroupConfiguration {
   readonly generation?: number
 }
 
+/** Both offsets are exclusive, and neither ever decreases. */
+export interface CompactionEntry {
+  /** Records that are superseded below this offset may be removed. */
+  readonly cleanTo: number
+  /** Tombstones and markers below this offset may be removed. */
+  readonly purgeTo: number
+}
+
 export type ControlRecord =
   { readonly type: typeof ControlType.leaderChange } |
   GroupConfiguration & { readonly type: typeof ControlType.configuration } |
-  { readonly type: typeof ControlType.logStart, readonly offset: number }
+  { readonly type: typeof ControlType.logStart, readonly offset: number } |
+  CompactionEntry & { readonly type: typeof ControlType.compaction }
 
 function controlBatch (type: number, value: Uint8Array): Uint8Array {
   const key = new Uint8Array(4)
@@ -64,6 +74,10 @@ export function logStartBatch (offset: number): Uint8Array {
   return controlBatch(ControlType.logStart, encode({ offset }))
 }
 
+export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Array {
+  return controlBatch(ControlType.compaction, encode({ cleanTo, purgeTo }))
+}
+
 /**
  * Decodes the control record of a stored batch. Returns undefined for a client's batch, and for control types that
  * other modules handle.
@@ -81,6 +95,8 @@ export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
       return { type, ...decode<GroupConfiguration>(record!.value!) }
     case ControlType.logStart:
       return { type, offset: decode<{ offset: number }>(record!.value!).offset }
+    case ControlType.compaction:
+      return { type, ...decode<CompactionEntry>(record!.value!) }
     default:
       return undefined
   }

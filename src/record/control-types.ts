@@ -9,6 +9,8 @@ export const ControlType = {
   configuration: 100,
   /** A new log start offset. */
   logStart: 101,
+  /** How far the replicas compact the log and purge its tombstones. */
+  compaction: 102,
   /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
   deliver: 1001,
@@ -18,5 +20,7 @@ export const ControlType = {
   /** A filler is never stored. It replaces hidden batches in a fetch response. */
   filler: 1005,
   /** Replaces an idempotent producer's batch whose messages were all duplicates. */
-  repeated: 1006
+  repeated: 1006,
+  /** Replaces a run of batches that compaction removed. */
+  gap: 1007
 } as const

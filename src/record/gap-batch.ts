@@ -1,0 +1,53 @@
+/**
+ * A gap is the hidden batch that compaction leaves in place of a run of removed batches, so that the offsets of a log
+ * stay contiguous. It never crosses a term or a segment.
+ *
+ * Its value is an i64: the highest id of a forgotten producer that wrote in the run, or -1. A replica that receives the
+ * gap never sees that producer, but must accept any sequence from it.
+ */
+import { assert } from '../base/assert.ts'
+import { ControlType } from './control-types.ts'
+import { frameHidden, hiddenTypeOf, hiddenValueAt, hiddenValueStart } from './hidden-batch.ts'
+import { baseOffsetOf, leaderEpochOf, nextOffsetOf, stamp } from './record-batch.ts'
+
+const valueBytes = 8
+
+export interface Gap {
+  readonly offset: number
+  /** Exclusive, and at most 2^31 - 1 above `offset`. */
+  readonly endOffset: number
+  readonly term: number
+  readonly forgottenMax: number
+}
+
+/** Returns the gap's batch, stamped with its offset and term. */
+export function gapBatch ({ offset, endOffset, term, forgottenMax }: Gap): Uint8Array {
+  assert(offset < endOffset, 'a gap covers at least one offset')
+  const bytes = new Uint8Array(hiddenValueStart + valueBytes + 1)
+  new DataView(bytes.buffer).setBigInt64(hiddenValueStart, BigInt(forgottenMax))
+  const batch = frameHidden(bytes, hiddenValueStart + valueBytes, {
+    type: ControlType.gap,
+    offsets: endOffset - offset,
+    timestampMs: -1
+  })
+  stamp(batch, 0, offset, term)
+  return batch
+}
+
+export const isGap = (bytes: Uint8Array, at: number): boolean => hiddenTypeOf(bytes, at) === ControlType.gap
+
+/** Returns the value of the gap at `at`. */
+export function forgottenMaxOf (bytes: Uint8Array, at: number): number {
+  return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(hiddenValueAt(bytes, at)))
+}
+
+/** Returns the part of the gap at `at` from `offset` on, for a follower whose log ends inside the gap. */
+export function trimGap (bytes: Uint8Array, at: number, offset: number): Uint8Array {
+  assert(isGap(bytes, at) && offset >= baseOffsetOf(bytes, at), 'only a gap is trimmed, and it never grows')
+  return gapBatch({
+    offset,
+    endOffset: nextOffsetOf(bytes, at),
+    term: leaderEpochOf(bytes, at),
+    forgottenMax: forgottenMaxOf(bytes, at)
+  })
+}
