@@ -60,6 +60,11 @@ const topics: Readonly<Record<string, Topic>> = {
       'DeserializerOptions'
     ]
   },
+  tables: {
+    title: 'Tables',
+    about: 'A table keeps the newest value of each key in memory. See the [guide](../../guides/tables.md).',
+    types: ['Table', 'TableOptions']
+  },
   admin: {
     title: 'Topics and groups',
     about: '`client.admin()` manages topics and consumer groups.',

@@ -150,7 +150,7 @@ function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQErr
 }
 
 const isHeader = (value: unknown): boolean => value === null || isBytes(value)
-const isBytes = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array
+export const isBytes = (value: unknown): value is Bytes => typeof value === 'string' || value instanceof Uint8Array
 
 export function topicProblem (topic: unknown): RingMQError | undefined {
   return typeof topic === 'string' && topic !== '' ? undefined : invalidArgument('topic', topic, 'the name of a topic')

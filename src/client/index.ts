@@ -23,6 +23,7 @@ export type {
 export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
+export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
 export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayedMessage, DelayedStats, MessageName, OwnName } from './delayed/delayed-message.ts'

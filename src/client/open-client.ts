@@ -17,6 +17,7 @@ import { OrderedWork } from './consumer/ordered-work.ts'
 import { BatchWork } from './consumer/batch-work.ts'
 import { runOutsideSpans } from './tracing/spans.ts'
 import { TopicReading, type TopicReadingOptions } from './reader/topic-reading.ts'
+import { TableFollower, type TableFollowerOptions } from './table/table-follower.ts'
 import { TopicRouter } from './cluster/topic-router.ts'
 import { TransactionParts } from './half/transaction-parts.ts'
 import { TransactionalWork } from './transactions/transactional-work.ts'
@@ -38,6 +39,7 @@ export interface OpenClient {
   /** The delivery modes. They are provided here so that the eagerly loaded consumer modules stay small. */
   readonly works: typeof works
   readonly readTopic: (options: TopicReadingOptions) => Promise<TopicReading>
+  readonly followTable: (options: TableFollowerOptions) => TableFollower
 }
 
 const works = { OrderedWork, BatchWork, TransactionalWork }
@@ -73,6 +75,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
     consume: async (options, begin, signals) =>
       await runOutsideSpans(async () => await new ConsumerLoop(router, options, begin, signals).run()),
     works,
-    readTopic: async options => await TopicReading.begin(router, admission, options)
+    readTopic: async options => await TopicReading.begin(router, admission, options),
+    followTable: options => new TableFollower(router, admission, options)
   }
 }

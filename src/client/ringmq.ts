@@ -20,6 +20,7 @@ import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
 import type { SerializerOptions } from './producer/serializers.ts'
 import { type TransactionOptions, TransactionProducer } from './half/transaction-producer.ts'
+import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 
 /** The size of each producer cache. A program needs few producers, as the cluster remembers each id for days. */
@@ -158,6 +159,19 @@ export class RingMQ {
    */
   reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
     return new Reader(options, this.#runs, this.#open)
+  }
+
+  /**
+   * Creates a table, which keeps the newest value of each key of a compacted topic in memory.
+   *
+   * @example
+   * const prices = client.table({ topic: 'prices', serializers: { value: String }, deserializers: { value: Number } })
+   * await prices.ready()
+   * await prices.set('lamp', 20)
+   * console.log(prices.get('lamp'))
+   */
+  table<Key = Buffer, Value = Buffer> (options: TableOptions<Key, Value>): Table<Key, Value> {
+    return new Table(options, this.producer(), this.#runs, this.#open)
   }
 
   /**

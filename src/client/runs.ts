@@ -80,7 +80,7 @@ export class Runs {
    * @param parent  the client's runs; closing the parent also closes these
    * @param after   the steps that follow once all runs have ended
    */
-  constructor (name: 'client' | 'consumer', parent?: Runs, after?: LifecycleSteps) {
+  constructor (name: 'client' | 'consumer' | 'table', parent?: Runs, after?: LifecycleSteps) {
     this.#name = name
     this.#parent = parent
     this.#lifecycle = new Lifecycle({

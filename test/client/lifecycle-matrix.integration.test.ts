@@ -12,6 +12,7 @@ import { until } from '../until.ts'
 import { numbers } from './consumer-kit.ts'
 import { allWays, groupWays, handlerWays, Scene, type WayName } from './lifecycle-kit.ts'
 import { blockEventLoop, openProxiedBroker } from './outage-kit.ts'
+import { createCompacted, loaded, watch, write, writeUndecided } from './table/kit.ts'
 import { valuesIn } from './transaction-kit.ts'
 
 t.setTimeout(600_000)
@@ -270,6 +271,107 @@ t.test('waits', async t => {
         t.ok(printed.calls.some(({ args }) => (args[1] as Error).message === `onError of ${way}`))
       })
     }
+  })
+})
+
+t.test('tables', async t => {
+  /** A scene whose topic is compacted. Its messages have their value as their key. */
+  async function tableScene (t: Test, at = address): Promise<Scene> {
+    const scene = sceneOf(t, 'forEach', at)
+    await createCompacted(scene.observer, scene.name)
+    await write(scene.observer, scene.name, { a: 'a', b: 'b', c: 'c' })
+    return scene
+  }
+
+  for (const closed of ['client', 'table'] as const) {
+    t.test(`close of the ${closed}, twice: writes finish, and a load does not`, async t => {
+      const scene = await tableScene(t)
+      const client = scene.connect()
+      const { table, errors } = await loaded(client, scene.name)
+      const end = await writeUndecided(scene.observer, scene.name, 'open')
+      const loading = watch(client, scene.name).table
+      const ready = t.rejects(loading.ready(), { code: 'CLOSED' })
+      const calls = Promise.all([table.set('d', 'd'), table.catchUp()])
+      const closing = Promise.all(
+        (closed === 'client' ? [client, client] : [table, table, loading]).map(c => c.close())
+      )
+      await ready
+      t.equal(await Promise.race([calls, sleep(200, 'waits')]), 'waits')
+      await end('abort')
+      await Promise.all([calls, closing])
+      t.throws(() => table.get('a'), { code: 'CLOSED' })
+      for (const call of [table.set('e', 'e'), table.ready(), table.catchUp()]) {
+        await t.rejects(call, { code: 'CLOSED' })
+      }
+      t.same(errors, [])
+    })
+
+    t.test(`close of the ${closed} times out: a stored write says so`, async t => {
+      const scene = await tableScene(t)
+      const client = scene.connect()
+      const { table } = await loaded(client, scene.name)
+      const end = await writeUndecided(scene.observer, scene.name, 'open')
+      const failed = t.rejects(table.set('d', 'd'), { code: 'NOT_APPLIED', cause: { code: 'CLOSED' } })
+      await until(async () => (await valuesIn(address, scene.name, 'read-uncommitted')).includes('d'))
+      await client.producer().flush()
+      await (closed === 'client' ? client : table).close({ timeout: 50 })
+      await failed
+      await end('abort')
+    })
+  }
+
+  t.test('a handler can use a table while the client closes', async t => {
+    const scene = await tableScene(t)
+    const client = scene.connect()
+    const { table } = await loaded(client, scene.name)
+    scene.hold = async (_message, context) => {
+      await once(context!.signal, 'abort')
+      await Promise.all([table.ready(), table.catchUp(), table.set('d', 'd')])
+      t.equal(table.get('d'), 'd')
+    }
+    scene.start(client)
+    await until(() => scene.begun.includes('b'))
+    await client.close()
+    t.same(await scene.outcome(), drained)
+  })
+
+  t.test('outages: reported and waited out; reads continue, and calls time out', async t => {
+    t.jobs = 2
+    for (const outage of ['goAway', 'goSilent'] as const) {
+      t.test(outage, async t => {
+        const { proxy } = await openProxiedBroker(t)
+        const scene = await tableScene(t, proxy.address)
+        const early = await loaded(scene.connect({ timeoutMs: 1000 }), scene.name)
+        proxy[outage]()
+        const late = watch(scene.connect({ timeoutMs: 1000 }), scene.name)
+        const ready = late.table.ready()
+        await Promise.all([early.table.catchUp(), early.table.set('a', 'a')].map(call => t.rejects(call)))
+        await until(() => early.errors.length > 0 && late.errors.length > 0, 'both have reported it')
+        t.equal(early.table.get('a'), 'a')
+        proxy.recover()
+        await ready
+        await write(scene.observer, scene.name, { d: 'd' })
+        await until(() => early.table.has('d') && late.table.has('d'))
+      })
+    }
+  })
+
+  t.test('listeners that throw, hang or compute stop neither the table nor the event loop', async t => {
+    const scene = await tableScene(t)
+    const turnsSeen = new Set<number>()
+    let turns = 0
+    const { table, errors } = await loaded(scene.observer, scene.name, {
+      onChange: ({ key }) => {
+        turnsSeen.add(turns)
+        setImmediate(() => turns++)
+        blockEventLoop(15)
+        if (key === 'a') throw new Error('thrown')
+        return key === 'b' ? Promise.reject(new Error('rejected')) : new Promise(() => {})
+      }
+    })
+    await Promise.all(['a', 'b', 'c'].map(async key => await table.delete(key)))
+    t.same([table.size, turnsSeen.size], [0, 6])
+    t.same(errors.map(({ message }) => message), ['thrown', 'rejected', 'thrown', 'rejected'])
   })
 })
 

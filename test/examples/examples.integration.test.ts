@@ -34,7 +34,8 @@ const expected: Readonly<Record<string, RegExp>> = {
   'transactions.mjs': /^lamp commit\nunicorn rollback\nbook unknown\nasked about book\nthe book was sent\n$/
 }
 
-const files = globSync('examples/*.mjs', { cwd: root })
+// The word count is a service, and has its own test.
+const files = globSync('examples/*.mjs', { cwd: root, exclude: ['examples/word-count.mjs'] })
 t.same(files.map(file => basename(file)).sort(), Object.keys(expected).sort())
 const broker = await openBroker(t)
 const redis = withoutRedis === undefined ? await RedisServer.start(t) : undefined

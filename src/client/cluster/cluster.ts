@@ -294,6 +294,15 @@ export class Cluster {
     })
   }
 
+  /** Returns the values that apply to a topic, whether they were set on it or are defaults. */
+  async effectiveSettings (name: string, configurationKeys: readonly string[]): Promise<Map<string, string | null>> {
+    const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
+      resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
+    })
+    checkTopic(name, result!.errorCode, result!.errorMessage)
+    return new Map(result!.configs.map(({ name, value }) => [name, value]))
+  }
+
   /** Changes settings of a topic atomically. A value of null restores the default. */
   async alterTopicSettings (
     topic: string,

@@ -65,6 +65,8 @@ export interface FetchedPartition {
   readonly errorCode: number
   /** Record batches. The first may begin below the requested offset, and the last may be truncated. */
   readonly records: Uint8Array
+  /** The exclusive end of the offsets that the fetch's isolation level could read. */
+  readonly readableEnd: number
 }
 
 export interface FetchLimits {
@@ -115,14 +117,15 @@ export async function fetchTopics (
     { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: requested }
   )
   const partitions = response.flatMap(({ name, topicId, partitions }) =>
-    partitions.map(({ index: partition, errorCode, records, abortedTransactions }) => {
+    partitions.map(({ index: partition, errorCode, records, abortedTransactions, highWatermark, lastStableOffset }) => {
       if ((abortedTransactions?.length ?? 0) > 0) {
         throw new BrokerError(
           ErrorCode.UNSUPPORTED_VERSION,
           'the broker is not RingMQ: its fetch response includes aborted messages, which this client cannot filter'
         )
       }
-      return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none }
+      const readableEnd = isolation === 'read-committed' ? lastStableOffset : highWatermark
+      return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none, readableEnd }
     })
   )
   return { errorCode, partitions }

@@ -19,6 +19,10 @@ export type RingMQErrorCode =
   'TRANSACTION_ENDED' |
   'DECIDED_OTHERWISE' |
   'DESERIALIZER_FAILED' |
+  'NOT_READY' |
+  'NOT_APPLIED' |
+  'TABLE_FULL' |
+  'TABLE_STALE' |
   'NOT_STARTED' |
   'NOT_FOUND' |
   'NOT_RESERVED' |
@@ -41,7 +45,7 @@ export type RingMQErrorCode =
  * | code | meaning |
  * |---|---|
  * | `INVALID_ARGUMENT` | a value is invalid or an option is misspelt; the message says what is allowed |
- * | `CLOSED` | the client, consumer, queue or task was closed |
+ * | `CLOSED` | the client, consumer, table, queue or task was closed |
  * | `TIMEOUT` | no response arrived in time, or a job's handler took too long |
  * | `ENDED` | the broker closed the connection |
  * | `GARBLED` | the server at this address does not speak Kafka's protocol |
@@ -58,6 +62,10 @@ export type RingMQErrorCode =
  * | `DECIDED_OTHERWISE` | a check or an operator had already decided the half message differently from the listener |
  * | `INVALID_CONFIG` | a setting was rejected, or a topic's settings do not fit its use |
  * | `UNSUPPORTED_VERSION` | the brokers are too old for this feature |
+ * | `NOT_READY` | the table has not loaded yet, or is reloading and takes no writes |
+ * | `NOT_APPLIED` | a table's write is stored, but the table has not read it back |
+ * | `TABLE_FULL` | the table has stopped, because it needs more memory than its `maxBytes` |
+ * | `TABLE_STALE` | the table reloads, because it was behind for longer than `delete.retention.ms` |
  * | `NOT_STARTED` | `queue.start()` was not called |
  * | `NOT_FOUND` | the job does not exist, or is in a different state |
  * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it |

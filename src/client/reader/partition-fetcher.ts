@@ -46,6 +46,11 @@ export interface Source extends AssignedPartition {
   failingSinceMs: number | undefined
   /** Consecutive failures, for the back-off. */
   failures: number
+  /**
+   * When the last fetch was sent that reached the partition's end, or else when fetching began. It uses the wall clock,
+   * which keeps running while the machine sleeps.
+   */
+  atEndMs: number
 }
 
 interface Leader {
@@ -65,6 +70,10 @@ export interface Chunk {
   readonly end: number
   readonly bytes: Uint8Array
   readonly messages: Iterator<ReceivedMessage>
+  /** Whether the partition had nothing more to read when the chunk was fetched. */
+  readonly isAtEnd: boolean
+  /** The time from the partition's previous {@link Source.atEndMs} to the arrival of the chunk. */
+  readonly behindMs: number
 }
 
 export interface FetcherOptions {
@@ -151,7 +160,8 @@ export class PartitionFetcher {
       bytes: 0,
       leader: undefined,
       failingSinceMs: undefined,
-      failures: 0
+      failures: 0,
+      atEndMs: systemClock.wallMs()
     }
     this.#sources.set(nameOf(start), source)
     this.#leaderless.add(source)
@@ -363,6 +373,7 @@ export class PartitionFetcher {
         partitionMaxBytes,
         isolation: this.#options.isolation
       }
+      const sentAtMs = systemClock.wallMs()
       const { errorCode, partitions } = await fetchTopics(
         await this.#cluster.to(leader.node),
         Map.groupBy(positions, ({ source }) => source.topic),
@@ -372,7 +383,7 @@ export class PartitionFetcher {
       check(errorCode)
       for (const response of partitions) {
         const source = this.#sources.get(nameOf(response))
-        if (source !== undefined) this.#take(source, response)
+        if (source !== undefined) this.#take(source, response, sentAtMs)
       }
     } catch (error) {
       if (!(error instanceof RingMQError) || !error.canRetry) throw error
@@ -381,7 +392,7 @@ export class PartitionFetcher {
     if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
-  #take (source: Source, { errorCode, records }: FetchedPartition): void {
+  #take (source: Source, { errorCode, records, readableEnd }: FetchedPartition, sentAtMs: number): void {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
@@ -392,6 +403,9 @@ export class PartitionFetcher {
     source.failingSinceMs = undefined
     source.failures = 0
     const end = endOf(records, offset)
+    const { atEndMs } = source
+    const isAtEnd = end >= readableEnd
+    if (isAtEnd) source.atEndMs = sentAtMs
     if (end === offset) return
     // Copy a small slice, so that a paused partition does not keep the whole response in memory.
     const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
@@ -404,6 +418,8 @@ export class PartitionFetcher {
       offset,
       end,
       bytes,
+      isAtEnd,
+      behindMs: systemClock.wallMs() - atEndMs,
       messages: messagesIn(
         { partition: source.partition, offset, end: source.end, bytes },
         damage => this.#reportDamage(source, damage)

@@ -1,0 +1,84 @@
+/**
+ * The contents of a table, with a bound on their memory.
+ *
+ * Keys and values are kept as latin1 strings, one character for each byte. Unlike buffers, strings work as keys of a
+ * map, have little overhead, and do not keep the fetch response in memory.
+ *
+ * A key can occur in several partitions, for example after partitions were added. Brokers compact each partition
+ * separately, so the table keeps one entry for each of them, and a tombstone removes only that of its own partition.
+ * The contents thus depend neither on the order in which partitions are read, nor on how far they are compacted.
+ */
+import { RingMQError } from '../errors/error.ts'
+import type { ReceivedMessage } from '../reader/fetched-messages.ts'
+
+/** The last message of a key in one partition. */
+export interface Entry {
+  readonly value: string
+  readonly partition: number
+  readonly offset: number
+  readonly timestamp: number
+}
+
+/** Called when the value of a key has changed. Undefined means that the key is absent. */
+export type EntryListener = (key: string, entry: Entry | undefined, previous: Entry | undefined) => void
+
+/** The estimated memory of an entry, excluding the bytes of its key and value. */
+const entryBytes = 200
+
+export const packed = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+
+export class TableEntries {
+  /** The entry that counts for each key: the one with the latest timestamp. */
+  readonly newest = new Map<string, Entry>()
+  /** The other entries of the keys that occur in several partitions. */
+  readonly #older = new Map<string, Entry[]>()
+  readonly #topic: string
+  readonly #bytesMax: number
+  #bytes = 0
+
+  constructor (topic: string, bytesMax: number) {
+    this.#topic = topic
+    this.#bytesMax = bytesMax
+  }
+
+  /** Returns the entries of a key in all partitions, newest first. */
+  allOf (key: string): Entry[] {
+    const newest = this.newest.get(key)
+    return newest === undefined ? [] : [newest, ...this.#older.get(key) ?? []]
+  }
+
+  /** @throws RingMQError  TABLE_FULL */
+  apply (partition: number, message: ReceivedMessage, onChange: EntryListener | undefined): void {
+    // Messages without a key can remain from the time before the topic was compacted.
+    if (message.key === null) return
+    const { value, offset, timestamp } = message
+    const key = packed(message.key)
+    const before = this.allOf(key)
+    const after = before.filter(entry => entry.partition !== partition)
+    if (value !== null) after.push({ value: packed(value), partition, offset, timestamp })
+    this.#reserve(bytesOf(key, after) - bytesOf(key, before))
+    const [entry, ...older] = after.sort(newestFirst)
+    if (entry === undefined) this.newest.delete(key)
+    else this.newest.set(key, entry)
+    if (older.length === 0) this.#older.delete(key)
+    else this.#older.set(key, older)
+    if (entry?.value !== before[0]?.value) onChange?.(key, entry, before[0])
+  }
+
+  #reserve (bytes: number): void {
+    if (this.#bytes + bytes > this.#bytesMax) {
+      throw new RingMQError(
+        'TABLE_FULL',
+        `the table of ${this.#topic} has stopped at ${this.newest.size} keys, because it needs more than ` +
+          `${this.#bytesMax} bytes: raise maxBytes, or delete keys with a producer`
+      )
+    }
+    this.#bytes += bytes
+  }
+}
+
+const bytesOf = (key: string, entries: readonly Entry[]): number =>
+  entries.reduce((sum, { value }) => sum + entryBytes + key.length + value.length, 0)
+
+const newestFirst = (a: Entry, b: Entry): number => b.timestamp - a.timestamp || b.partition - a.partition

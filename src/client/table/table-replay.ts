@@ -1,0 +1,165 @@
+/**
+ * One replay of a compacted topic into a table's entries: from the start of each partition, and then for as long as the
+ * result is certain to be right.
+ *
+ * Compaction continues while the replay reads, which has two consequences wherever offsets are missing:
+ *
+ * - A message may have been removed in favour of one further ahead. The entries are complete again only when a fetch
+ *   has reached the end of the partition.
+ * - A tombstone may have been removed, if the replay is more than `delete.retention.ms` behind. Its key would stay for
+ *   ever, so the replay fails.
+ */
+import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
+import { idsOf } from '../cluster/topic-ids.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
+import { isOutage } from '../consumer/failure-policy.ts'
+import { retrying } from '../deadlines.ts'
+import { RingMQError } from '../errors/error.ts'
+import { type Chunk, fetchTimeoutMs, PartitionFetcher } from '../reader/partition-fetcher.ts'
+import { type EntryListener, TableEntries } from './table-entries.ts'
+
+/** A topic and the offsets of all its partitions at one moment. */
+export interface TopicExtent {
+  readonly topic: TopicInfo
+  readonly offsets: ReadonlyMap<number, OffsetRange>
+}
+
+export interface ReplayStart extends TopicExtent {
+  /** The topic's `delete.retention.ms`. */
+  readonly tombstoneMs: number
+}
+
+export interface ReplayOptions {
+  readonly bytesMax: number
+  /** Called with each error that the table recovers from. It never throws. */
+  readonly onError: (error: unknown) => void
+}
+
+/** How often to check for added partitions and changed settings. */
+const refreshMs = 10_000
+/** A healthy replay is up to one fetch behind, so a shorter `delete.retention.ms` would fail it again and again. */
+const tombstoneMsMin = 2000
+
+/**
+ * The ends are high watermarks, not last stable offsets: committed messages can lie behind an open transaction, and a
+ * committed transaction looks open until its marker arrives.
+ */
+export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
+  return await retrying(cluster.timeoutMs, async inTime => {
+    const topic = (await inTime(cluster.topics([name])))[0]!
+    return { topic, offsets: await inTime(cluster.offsets(topic, topic.partitions.map(({ index }) => index))) }
+  }, isOutage)
+}
+
+/** @throws RingMQError  UNKNOWN_TOPIC_OR_PARTITION, or INVALID_CONFIG if the topic is not compacted */
+export async function findStart (router: TopicRouter, name: string): Promise<ReplayStart> {
+  const { cluster } = router
+  await router.find(name, false)
+  const tombstoneMs = await retrying(cluster.timeoutMs, inTime => inTime(tombstoneMsOf(cluster, name)), isOutage)
+  return { ...await findExtent(cluster, name), tombstoneMs }
+}
+
+async function tombstoneMsOf (cluster: Cluster, name: string): Promise<number> {
+  const settings = await cluster.effectiveSettings(name, ['cleanup.policy', 'delete.retention.ms'])
+  const policy = settings.get('cleanup.policy')
+  if (policy?.includes('compact') !== true) {
+    throw new RingMQError(
+      'INVALID_CONFIG',
+      `a table needs a topic with cleanup.policy=compact, but ${name} has ${policy}, so retention would delete its keys`
+    )
+  }
+  return Number(settings.get('delete.retention.ms'))
+}
+
+export class TableReplay {
+  readonly entries: TableEntries
+  /** Set once the program can see the entries. */
+  onChange: EntryListener | undefined
+  readonly #topic: TopicInfo
+  /** Fetches get their own connections, so that long polls do not block other requests. */
+  readonly #cluster: Cluster
+  readonly #fetcher: PartitionFetcher
+  readonly #turns = new EventLoopTurns()
+  readonly #refreshing: NodeJS.Timeout
+  /** For each partition, the offset below which the entries reflect every committed message. */
+  readonly #positions: number[] = []
+  #tombstoneMs: number
+
+  constructor (cluster: Cluster, { topic, offsets, tombstoneMs }: ReplayStart, { bytesMax, onError }: ReplayOptions) {
+    this.entries = new TableEntries(topic.name, bytesMax)
+    this.#topic = topic
+    this.#tombstoneMs = tombstoneMs
+    this.#cluster = cluster.apart(fetchTimeoutMs)
+    this.#fetcher = new PartitionFetcher(this.#cluster, [], {
+      isolation: 'read-committed',
+      onOutage: onError,
+      topicIds: idsOf([topic])
+    })
+    for (const { start } of offsets.values()) this.#addPartition(start)
+    // The fetcher reports outages and a deleted topic, so a failed refresh needs no report of its own.
+    this.#refreshing = setInterval(() => this.#refresh().catch(() => {}), refreshMs).unref()
+  }
+
+  get positions (): readonly number[] {
+    return this.#positions
+  }
+
+  hasReached ({ topic, offsets }: TopicExtent): boolean {
+    return topic.id === this.#topic.id &&
+      offsets.entries().every(([partition, { end }]) => (this.#positions[partition] ?? 0) >= end)
+  }
+
+  /** Starts reading the partitions that were added to the topic. */
+  grow ({ id, partitions }: TopicInfo): void {
+    while (id === this.#topic.id && this.#positions.length < partitions.length) this.#addPartition(0)
+  }
+
+  #addPartition (from: number): void {
+    this.#fetcher.add({ topic: this.#topic.name, partition: this.#positions.push(from) - 1, from })
+  }
+
+  async #refresh (): Promise<void> {
+    this.grow((await this.#cluster.topics([this.#topic.name]))[0]!)
+    this.#tombstoneMs = await tombstoneMsOf(this.#cluster, this.#topic.name)
+  }
+
+  /**
+   * Applies the next fetched messages, or waits for some through outages of any length.
+   * @throws RingMQError  TABLE_STALE, TABLE_FULL, or the error that ended fetching
+   */
+  async advance (stop: AbortSignal): Promise<void> {
+    stop.throwIfAborted()
+    const chunk = this.#fetcher.first()
+    if (chunk === undefined) return await this.#fetcher.arrival(stop)
+    const { source: { partition }, messages, offset, end } = chunk
+    let count = 0
+    for (let next = messages.next(); next.done !== true; next = messages.next(), count++) {
+      if (this.#turns.isDue()) {
+        await this.#turns.next()
+        stop.throwIfAborted()
+      }
+      this.entries.apply(partition, next.value, this.onChange)
+    }
+    const hasAllOffsets = count === end - offset
+    if (!hasAllOffsets) this.#checkTombstones(chunk)
+    if (chunk.isAtEnd || (hasAllOffsets && this.#positions[partition] === offset)) this.#positions[partition] = end
+    this.#fetcher.drop(chunk)
+  }
+
+  #checkTombstones ({ behindMs }: Chunk): void {
+    if (behindMs <= Math.max(this.#tombstoneMs, tombstoneMsMin)) return
+    throw new RingMQError(
+      'TABLE_STALE',
+      `the table of ${this.#topic.name} reloads, because it may have missed deletions: it was behind for ` +
+        `${behindMs} ms, and delete.retention.ms is ${this.#tombstoneMs}`,
+      { canRetry: true }
+    )
+  }
+
+  close (): void {
+    clearInterval(this.#refreshing)
+    this.#fetcher.close()
+    this.#cluster.close()
+  }
+}
