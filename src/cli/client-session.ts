@@ -30,6 +30,7 @@ export interface ClientFlags {
   readonly replicas?: string
   readonly file?: string
   readonly key?: string
+  readonly tombstone?: boolean
   readonly compression?: string
   readonly acks?: string
   readonly follow?: boolean

@@ -1,5 +1,11 @@
 /** `consume` reads one or all partitions directly from their leaders, and prints plain lines or JSON lines. */
-import { type DamagedBatch, messagesIn, readBatches, type ReadPosition } from '../../client/reader/topic-reader.ts'
+import {
+  type DamagedBatch,
+  messagesIn,
+  readBatches,
+  type ReadPosition,
+  type ReceivedMessage
+} from '../../client/reader/topic-reader.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { ClosedError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -12,6 +18,8 @@ import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 
 const newline = Buffer.from('\n')
+const tab = Buffer.from('\t')
+const nothing = Buffer.alloc(0)
 /** The interval at which --follow checks for new partitions. */
 const growthMs = 5000
 
@@ -52,7 +60,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
               Buffer.from(JSON.stringify({ topic: name, partition: fetched.partition, ...messageAsJson(message) })),
               newline
             ]
-            : [message.value ?? Buffer.alloc(0), newline]
+            : plainLine(message, flags.withKeys === true)
         )
         if (output.isFull) await output.flush()
         if (++count >= countMax || isStdoutClosed()) stop.abort()
@@ -81,6 +89,12 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       }`
     )
   }
+}
+
+/** With keys, a tombstone has no tab, which distinguishes it from an empty value. */
+function plainLine ({ key, value }: ReceivedMessage, showsKey: boolean): Uint8Array[] {
+  if (!showsKey) return [value ?? nothing, newline]
+  return value === null ? [key ?? nothing, newline] : [key ?? nothing, tab, value, newline]
 }
 
 /** Counts the partitions in which reading stopped at an open transaction. */

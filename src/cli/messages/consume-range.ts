@@ -17,6 +17,7 @@ import { parseMoment, reject } from '../terminal/times.ts'
 export interface ConsumeFlags extends ClientFlags {
   readonly from?: string
   readonly until?: string
+  readonly withKeys?: boolean
   readonly isolation?: string
 }
 

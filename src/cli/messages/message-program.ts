@@ -16,6 +16,7 @@ export function addMessageCommands (program: Command): void {
   ])
     .option('--file <file>', 'write each line of a file as a message, without its \\n')
     .option('--key <text>', 'key of every message: all go to the same partition')
+    .option('--tombstone', 'write a message without a value, which deletes its --key from a compacted topic')
     .option('--compression <codec>', 'none, gzip, snappy, lz4 or zstd (default: none)')
     .option('--acks <acks>', 'required acknowledgements: all, 1 or 0 (default: all)')
     .addHelpText(
@@ -45,6 +46,7 @@ export function addMessageCommands (program: Command): void {
       'read-committed: skip aborted transactions, and stop at the first open one (default: read-uncommitted)'
     )
     .option('--committed', 'the same as --isolation read-committed')
+    .option('--with-keys', 'print the key and a tab before each value, and a tombstone as its key alone')
     .option('--json', 'one JSON object per line, with partition, offset, timestamp, key and headers')
     .addHelpText(
       'after',

@@ -24,6 +24,10 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   if (flags.file !== undefined && flags.message !== undefined) {
     throw new CliError('--message and --file exclude each other', exitCode.usage)
   }
+  const isTombstone = flags.tombstone === true
+  if (isTombstone && (flags.key === undefined || (flags.file ?? flags.message) !== undefined)) {
+    throw new CliError('--tombstone needs --key, and excludes --message and --file', exitCode.usage)
+  }
   const file = flags.file === undefined ? undefined : openFile(flags.file)
   const key = flags.key === undefined ? null : Buffer.from(flags.key)
   const startedMs = systemClock.monotonicMs()
@@ -37,11 +41,11 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
       throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
     })
   const sender = new Sender(writer, key)
-  const hasText = file === undefined && (config.message !== '' || flags.message !== undefined)
+  const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
 
   const stop = new StopSignal()
   try {
-    if (hasText) await sendText(Buffer.from(config.message), sender, config.count, stop.signal)
+    if (hasText) await sendText(isTombstone ? null : Buffer.from(config.message), sender, config.count, stop.signal)
     else if (file !== undefined) await sendFile(file, sender, config.count, stop.signal)
     else await sendStdin(writer, sender, config.count, stop.signal)
     await writer.flush()
@@ -113,7 +117,7 @@ function describeStored (
     (unknownOutcomes === 0 ? '' : `, and perhaps up to ${unknownOutcomes} more, which the broker did not acknowledge`)
 }
 
-async function sendText (value: Buffer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+async function sendText (value: Buffer | null, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
   const messages = count < 0 ? 1 : count
   for (let i = 0; i < messages; i++) {
     if (sender.offer(value)) continue
@@ -160,14 +164,14 @@ class Sender {
     this.#key = key
   }
 
-  offer (value: Uint8Array): boolean {
+  offer (value: Uint8Array | null): boolean {
     if (!this.#writer.offer(this.#key, value, this.nowMs)) return false
     this.messages++
-    this.bytes += value.length
+    this.bytes += value?.length ?? 0
     return true
   }
 
-  async waitAndOffer (value: Uint8Array): Promise<void> {
+  async waitAndOffer (value: Uint8Array | null): Promise<void> {
     do await this.#writer.waitForCapacity()
     while (!this.offer(value))
     this.nowMs = systemClock.wallMs()

@@ -134,9 +134,9 @@ export class TopicWriter {
    * @throws MessageTooLargeError  if this message cannot be stored; others still can
    * @throws the error of an earlier batch that failed
    */
-  offer (key: Uint8Array | null, value: Uint8Array, nowMs: number): boolean {
+  offer (key: Uint8Array | null, value: Uint8Array | null, nowMs: number): boolean {
     if (this.#failure !== undefined) throw this.#failure
-    const bytes = (key?.length ?? 0) + value.length
+    const bytes = (key?.length ?? 0) + (value?.length ?? 0)
     if (bytes > this.bytesMax && this.#options.compression === 'none') {
       throw new MessageTooLargeError(this.#offered + 1, bytes)
     }
