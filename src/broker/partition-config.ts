@@ -83,13 +83,19 @@ export function compactionConfig (config: BrokerConfig, topic: TopicConfig): Com
 }
 
 export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {
+  const usesAppendTime = topic['message.timestamp.type'] === 'LogAppendTime'
+  // The producer's timestamps are not limited where the leader's time replaces them.
+  const timestampLimit = (name: string): number =>
+    usesAppendTime ? Number.MAX_SAFE_INTEGER : number(config, topic, name)
   return {
     ...logConfig(config, topic),
     compaction: compactionConfig(config, topic),
     batchBytesMax: number(config, topic, 'max.message.bytes'),
     minInsyncReplicas: number(config, topic, 'min.insync.replicas'),
-    timestampAfterMaxMs: number(config, topic, 'message.timestamp.after.max.ms'),
-    timestampBeforeMaxMs: number(config, topic, 'message.timestamp.before.max.ms'),
+    timestampAfterMaxMs: timestampLimit('message.timestamp.after.max.ms'),
+    timestampBeforeMaxMs: timestampLimit('message.timestamp.before.max.ms'),
+    usesAppendTime,
+    storesUncompressed: topic['compression.type'] === 'uncompressed',
     checkRecords: config.logCheckRecords,
     delaysByHeaders: topic['ringmq.delay'] === 'true',
     delayMsMax: number(config, topic, 'ringmq.delay.max'),

@@ -3,20 +3,18 @@
  * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../base/config/config.ts'
-import { crc32c } from '../base/encoding/crc32c.ts'
 import { Codec, compress, CompressionError, decompress } from '../record/compression.ts'
 import {
   BatchFault,
-  attributesOf,
   baseTimestampOf,
   batchHeaderBytes,
-  batchPrefixBytes,
   codecOf,
   isControl,
   recordCountOf,
   validateBatch
 } from '../record/record-batch.ts'
 import { RecordScan } from '../record/record-scan.ts'
+import { withRecords } from '../record/with-records.ts'
 
 /** The maximum decompressed size, the same as in the partition's own check of batches. */
 const unpackedBytesMax = 16 * 1024 * 1024
@@ -76,16 +74,4 @@ function unpacked (codec: number, payload: Uint8Array): Uint8Array | undefined {
     if (error instanceof CompressionError) return undefined
     throw error
   }
-}
-
-/** Returns the batch with its records replaced by `packed`, and with its length, codec and CRC updated. */
-function withRecords (batch: Uint8Array, packed: Uint8Array, codec: Codec): Uint8Array {
-  const result = new Uint8Array(batchHeaderBytes + packed.length)
-  result.set(batch.subarray(0, batchHeaderBytes))
-  result.set(packed, batchHeaderBytes)
-  const view = new DataView(result.buffer)
-  view.setInt32(8, result.length - batchPrefixBytes)
-  view.setInt16(21, (attributesOf(batch, 0) & ~0x07) | codec)
-  view.setUint32(17, crc32c(result.subarray(21)))
-  return result
 }

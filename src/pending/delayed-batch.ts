@@ -8,7 +8,7 @@
  *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
  */
-import { DelayProblem } from '../base/domain/delay-problem.ts'
+import { AppendProblem } from '../base/domain/append-problem.ts'
 import { baseTimestampOf, recordCountOf } from '../record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../record/record-parts.ts'
 import { RecordError } from '../record/records.ts'
@@ -61,7 +61,7 @@ export class DelayedBatch {
     nowMs: number,
     { delayMsMax }: DelayLimits,
     terms: Terms = this.schedule
-  ): DelayProblem {
+  ): AppendProblem {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
@@ -85,14 +85,14 @@ export class DelayedBatch {
       this.#entries.reserve(bodyHeadBytes + end - keyAt)
       const body = this.#entries.end
       const headers = this.#copyHeaders(payload, body + bodyHeadBytes + fields, terms, nowMs)
-      if (terms.problem !== DelayProblem.none) return terms.problem
+      if (terms.problem !== AppendProblem.none) return terms.problem
       if (terms.dueMs < 0) {
-        if (terms.idempotencyKey !== '') return DelayProblem.malformed
+        if (terms.idempotencyKey !== '') return AppendProblem.malformed
         kept.push(start, end)
         youngestMs = Math.max(youngestMs, recordMs)
         continue
       }
-      if (terms.dueMs > nowMs + delayMsMax) return DelayProblem.tooLate
+      if (terms.dueMs > nowMs + delayMsMax) return AppendProblem.tooLate
       const { bytes } = this.#entries
       bytes.set(payload.subarray(keyAt, headersAt), body + bodyHeadBytes)
       const bodyEnd = this.#copiedEnd
@@ -114,7 +114,7 @@ export class DelayedBatch {
     }
     if (at !== payload.length) throw new RecordError('more bytes than records')
     if (this.delayed > 0 && kept.length > 0) this.rest = frameKept(batch, payload, kept, youngestMs)
-    return DelayProblem.none
+    return AppendProblem.none
   }
 
   /**

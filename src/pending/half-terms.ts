@@ -9,7 +9,7 @@
  * `GROUP/TRANSACTION` is the idempotency key of the message's row. A transaction can therefore be prepared only once
  * per partition, and listings show its name.
  */
-import { DelayProblem } from '../base/domain/delay-problem.ts'
+import { AppendProblem } from '../base/domain/append-problem.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 import { isSchedule, type Terms } from './schedule.ts'
@@ -35,9 +35,9 @@ export class HalfTerms implements Terms {
     this.#defaultMs = defaultMs
   }
 
-  get problem (): DelayProblem {
-    if (this.#isDelayed) return DelayProblem.halfDelayed
-    return this.#isMalformed || this.idempotencyKey === '' ? DelayProblem.halfMalformed : DelayProblem.none
+  get problem (): AppendProblem {
+    if (this.#isDelayed) return AppendProblem.halfDelayed
+    return this.#isMalformed || this.idempotencyKey === '' ? AppendProblem.halfMalformed : AppendProblem.none
   }
 
   begin (nowMs: number): void {

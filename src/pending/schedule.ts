@@ -13,7 +13,7 @@
  * would otherwise be delivered at once.
  */
 import { delayLevels } from '../base/domain/delay-levels.ts'
-import { DelayProblem } from '../base/domain/delay-problem.ts'
+import { AppendProblem } from '../base/domain/append-problem.ts'
 import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
@@ -43,7 +43,7 @@ export interface Terms {
   /** The due time in milliseconds since 1970, or -1 for an ordinary message, which gets no row. */
   readonly dueMs: number
   readonly idempotencyKey: string
-  readonly problem: DelayProblem
+  readonly problem: AppendProblem
   /**
    * Resets the state for the next message.
    * @param nowMs  the message's arrival time
@@ -59,7 +59,7 @@ export class Schedule implements Terms {
   /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
   dueMs = none
   idempotencyKey = ''
-  problem: DelayProblem = DelayProblem.none
+  problem: AppendProblem = AppendProblem.none
   /**
    * Set while the wall clock has jumped ahead of the time that deliveries use (`dateMs`). The jump is accepted after
    * `leftMs`. A shorter delay counts from `dateMs`, or it would last until the jump is accepted. A longer delay counts
@@ -70,7 +70,7 @@ export class Schedule implements Terms {
   begin (): void {
     this.dueMs = none
     this.idempotencyKey = ''
-    this.problem = DelayProblem.none
+    this.problem = AppendProblem.none
   }
 
   take (header: Header, nowMs: number): boolean {
@@ -78,13 +78,13 @@ export class Schedule implements Terms {
     else if (header.is(names.delayMs)) this.#takeDelay(nowMs, header.decimal())
     else if (header.is(names.level)) this.#takeDelay(nowMs, delayOf(header.decimal()))
     else if (header.is(names.id)) this.#takeId(header.idempotencyKey())
-    else if (isSchedule(header)) this.#fail(DelayProblem.unknownHeader)
+    else if (isSchedule(header)) this.#fail(AppendProblem.unknownHeader)
     else return false
     return true
   }
 
   #takeId (idempotencyKey: string): void {
-    if (idempotencyKey === '' || this.idempotencyKey !== '') return this.#fail(DelayProblem.ownIdMalformed)
+    if (idempotencyKey === '' || this.idempotencyKey !== '') return this.#fail(AppendProblem.ownIdMalformed)
     this.idempotencyKey = idempotencyKey
   }
 
@@ -97,21 +97,21 @@ export class Schedule implements Terms {
 
   /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
-    if (atMs > 0 && atMs < timeMsMin) this.#fail(DelayProblem.seconds)
+    if (atMs > 0 && atMs < timeMsMin) this.#fail(AppendProblem.seconds)
     else this.#takeTime(0, atMs)
   }
 
   /** @param delayMs  the delay after `fromMs`; -1 if the value is not a number, NaN if the level does not exist */
   #takeTime (fromMs: number, delayMs: number): void {
-    if (this.dueMs !== none) this.#fail(DelayProblem.severalTimes)
-    else if (delayMs === none) this.#fail(DelayProblem.malformed)
-    else if (Number.isNaN(delayMs)) this.#fail(DelayProblem.unknownLevel)
+    if (this.dueMs !== none) this.#fail(AppendProblem.severalTimes)
+    else if (delayMs === none) this.#fail(AppendProblem.malformed)
+    else if (Number.isNaN(delayMs)) this.#fail(AppendProblem.unknownLevel)
     else this.dueMs = fromMs + delayMs
   }
 
   /** Records a problem. Only the first one is reported. */
-  #fail (problem: DelayProblem): void {
-    if (this.problem === DelayProblem.none) this.problem = problem
+  #fail (problem: AppendProblem): void {
+    if (this.problem === AppendProblem.none) this.problem = problem
   }
 }
 

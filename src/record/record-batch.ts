@@ -111,6 +111,12 @@ export function setMaxTimestamp (bytes: Uint8Array, at: number, timestamp: numbe
   setInt32(bytes, at + 17, crc32c(bytes.subarray(at + 21)))
 }
 
+/** Gives all records of the batch the broker's timestamp, and updates the checksum. */
+export function setLogAppendTime (batch: Uint8Array, timestamp: number): void {
+  batch[22]! |= 0x08
+  setMaxTimestamp(batch, 0, timestamp)
+}
+
 /** Whether the int64 at `at` is a safe integer of at least -1. Its upper half nearly always decides. */
 function isTimestamp (bytes: Uint8Array, at: number): boolean {
   const high = int32At(bytes, at)

@@ -7,7 +7,7 @@
  * ```
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
-import { batchHeaderBytes, batchPrefixBytes, isTransactional, lastOffsetDeltaOf } from './record-batch.ts'
+import { attributesOf, batchHeaderBytes, batchPrefixBytes, isLogAppendTime, lastOffsetDeltaOf } from './record-batch.ts'
 import { RecordError } from './records.ts'
 import { varintLength, writeVarint } from './varint.ts'
 
@@ -64,6 +64,8 @@ export class RecordParts {
 }
 
 const parts = new RecordParts()
+/** The attribute bits for transactions and for log-append timestamps. */
+const keptAttributes = 0x18
 
 /**
  * Builds an uncompressed batch of the kept records, with the header of the client's batch. The result covers the same
@@ -103,8 +105,8 @@ export function frameKept (
   const rest = bytes.subarray(0, at)
   const view = new DataView(rest.buffer, 0, rest.length)
   view.setInt32(8, rest.length - batchPrefixBytes)
-  view.setInt16(21, isTransactional(batch, 0) ? 0x10 : 0)
-  view.setBigInt64(35, BigInt(maxTimestampMs))
+  view.setInt16(21, attributesOf(batch, 0) & keptAttributes)
+  if (!isLogAppendTime(batch, 0)) view.setBigInt64(35, BigInt(maxTimestampMs))
   view.setInt32(57, kept.length / 2)
   view.setUint32(17, crc32c(rest.subarray(21)))
   return rest

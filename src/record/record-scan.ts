@@ -71,6 +71,24 @@ function skipBytes (bytes: Uint8Array, at: number): number {
   return next + Math.max(0, length)
 }
 
+/**
+ * Validates every record field by field, and returns the indexes of the first `indexesMax` records without a key.
+ * Returns undefined if a record is malformed, or if its offset delta differs from its index.
+ *
+ * @param bytes  uncompressed records that {@link RecordScan.read} has accepted
+ */
+export function keylessRecords (bytes: Uint8Array, count: number, indexesMax: number): number[] | undefined {
+  const keyless: number[] = []
+  for (let i = 0, at = 0; i < count; i++) {
+    const length = varint(bytes, at)
+    const start = next
+    at = start + length
+    if (!isWellFormed(bytes, start, at, count) || varint(bytes, skipVarint(bytes, start + 1)) !== i) return undefined
+    if (varint(bytes, next) < 0 && keyless.length < indexesMax) keyless.push(i)
+  }
+  return keyless
+}
+
 export class RecordScan {
   /** The range of the records' timestamps in milliseconds since 1970; Infinity and -1 if no record has a timestamp. */
   oldest = Infinity

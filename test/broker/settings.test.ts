@@ -11,7 +11,7 @@ import { incrementalAlterConfigs } from '../../src/protocol/apis/incremental-alt
 import { listConfigResources } from '../../src/protocol/apis/list-config-resources.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
-import { createTopic } from './requests.ts'
+import { append, batchOf, createTopic } from './requests.ts'
 
 t.setTimeout(600_000)
 
@@ -241,4 +241,26 @@ t.test('ListConfigResources names topics and brokers', async t => {
     { errorCode: 0, configResources: [] },
     'version 0 asks for client metrics alone'
   )
+})
+
+t.test('min.insync.replicas above the replica count is accepted, and writes succeed', async t => {
+  const client = await openClient(t, await openBroker(t))
+  await createTopic(client, 'orders', 1, { 'min.insync.replicas': '2' })
+  t.match(await append(client, 'orders', 0, batchOf(['a'])), { errorCode: 0 })
+})
+
+t.test('compaction alone turns retention off, and its maximum lag closes segments', async t => {
+  const settings = { 'retention.ms': '5', 'retention.bytes': '6', 'segment.ms': '100', 'max.compaction.lag.ms': '70' }
+  const configOf = (policy: string) => partitionConfig(brokerConfig(), { ...settings, 'cleanup.policy': policy })
+  t.match(configOf('delete'), { retentionMs: 5, segmentMs: 100, compaction: { isEnabled: false } })
+  t.match(configOf('compact'), { retentionMs: -1, retentionBytes: -1, segmentMs: 70 })
+  t.match(configOf('compact,delete'), { retentionMs: 5, retentionBytes: 6, segmentMs: 70 })
+  t.strictSame(configOf('compact').compaction, {
+    isEnabled: true,
+    deletes: false,
+    dirtyRatioMin: 0.5,
+    lagMsMin: 0,
+    lagMsMax: 70,
+    deleteRetentionMs: 86_400_000
+  })
 })

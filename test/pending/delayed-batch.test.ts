@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { DelayProblem } from '../../src/base/domain/delay-problem.ts'
+import { AppendProblem } from '../../src/base/domain/append-problem.ts'
 import { isBody, writeRecord } from '../../src/pending/body.ts'
 import { DelayedBatch, mayDelay } from '../../src/pending/delayed-batch.ts'
 import { EntryCursor, EntryWriter } from '../../src/pending/entries.ts'
@@ -72,7 +72,7 @@ t.test('a batch in which all is delayed becomes a put', async t => {
     },
     { value: null, headers: [header('ringmq-deliver-at', String(now + 7))] }
   ])
-  t.equal(problem, DelayProblem.none)
+  t.equal(problem, AppendProblem.none)
   t.equal(delayed.delayed, 3)
   t.equal(delayed.rest, undefined)
   t.same(delayed.idempotencyKeys, ['order-7é'])
@@ -129,7 +129,7 @@ t.test('in a mixed batch the records that stay keep their offsets, and the last 
     timestampDelta: i
   }))
   const { batch, delayed, problem } = split(many)
-  t.equal(problem, DelayProblem.none)
+  t.equal(problem, AppendProblem.none)
   t.equal(delayed.delayed, 101)
   const rest = delayed.rest!
   t.equal(validateStoredBatch(rest, 0, rest.length), BatchFault.none)
@@ -148,34 +148,34 @@ t.test('a batch without headers that schedule is left alone', async t => {
     value: 'a',
     headers: [header('ringmq-dexterity', '5'), header('a', 'b')]
   }])
-  t.same([problem, delayed.delayed, delayed.rest], [DelayProblem.none, 0, undefined])
+  t.same([problem, delayed.delayed, delayed.rest], [AppendProblem.none, 0, undefined])
   t.ok(mayDelay(batch))
   t.notOk(mayDelay(buildBatch({ records: [{ value: 'ringmq' }] })))
 })
 
 t.test('wrong headers are named', async t => {
-  const problemOf = (...headers: Array<[string, string]>): DelayProblem =>
+  const problemOf = (...headers: Array<[string, string]>): AppendProblem =>
     split([{ value: 'a' }, { headers: headers.map(([key, value]) => header(`ringmq-${key}`, value)) }]).problem
-  t.equal(problemOf(['delay-ms', '5'], ['delay-level', '1']), DelayProblem.severalTimes)
+  t.equal(problemOf(['delay-ms', '5'], ['delay-level', '1']), AppendProblem.severalTimes)
   for (const value of ['', '-1', '1.5', '1e3', ' 5', '0x10', '9'.repeat(16)]) {
-    t.equal(problemOf(['delay-ms', value]), DelayProblem.malformed, value)
+    t.equal(problemOf(['delay-ms', value]), AppendProblem.malformed, value)
   }
-  for (const value of ['0', '19']) t.equal(problemOf(['delay-level', value]), DelayProblem.unknownLevel, value)
-  t.equal(problemOf(['delay-ms', String(limits.delayMsMax + 1)]), DelayProblem.tooLate)
-  t.equal(problemOf(['delay-ms', String(limits.delayMsMax)]), DelayProblem.none)
+  for (const value of ['0', '19']) t.equal(problemOf(['delay-level', value]), AppendProblem.unknownLevel, value)
+  t.equal(problemOf(['delay-ms', String(limits.delayMsMax + 1)]), AppendProblem.tooLate)
+  t.equal(problemOf(['delay-ms', String(limits.delayMsMax)]), AppendProblem.none)
   for (const value of ['0', '100000000000', String(now - 1)]) {
-    t.equal(problemOf(['deliver-at', value]), DelayProblem.none, 'a time in the past is due at once')
+    t.equal(problemOf(['deliver-at', value]), AppendProblem.none, 'a time in the past is due at once')
   }
   for (const value of ['1', String(now / 1000 + 60), '99999999999']) {
-    t.equal(problemOf(['deliver-at', value]), DelayProblem.seconds, value)
+    t.equal(problemOf(['deliver-at', value]), AppendProblem.seconds, value)
   }
   for (const name of ['delay', 'delay-seconds', 'delays-ms', 'deliver-after']) {
-    t.equal(problemOf([name, '5']), DelayProblem.unknownHeader, name)
+    t.equal(problemOf([name, '5']), AppendProblem.unknownHeader, name)
   }
-  t.equal(problemOf(['dexterity', '5']), DelayProblem.none, 'other names are free')
-  t.equal(problemOf(['delay-ms', '1'], ['delay-id', '']), DelayProblem.ownIdMalformed)
-  t.equal(problemOf(['delay-ms', '1'], ['delay-id', 'x'.repeat(256)]), DelayProblem.ownIdMalformed)
-  t.equal(problemOf(['delay-id', 'x']), DelayProblem.malformed, 'an id without a time')
+  t.equal(problemOf(['dexterity', '5']), AppendProblem.none, 'other names are free')
+  t.equal(problemOf(['delay-ms', '1'], ['delay-id', '']), AppendProblem.ownIdMalformed)
+  t.equal(problemOf(['delay-ms', '1'], ['delay-id', 'x'.repeat(256)]), AppendProblem.ownIdMalformed)
+  t.equal(problemOf(['delay-id', 'x']), AppendProblem.malformed, 'an id without a time')
 })
 
 t.test('bytes that are no records are refused, wherever they end', async (t: Test) => {

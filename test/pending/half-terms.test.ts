@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DelayProblem } from '../../src/base/domain/delay-problem.ts'
+import { AppendProblem } from '../../src/base/domain/append-problem.ts'
 import { Header } from '../../src/pending/header.ts'
 import { HalfTerms, producerGroupOf } from '../../src/pending/half-terms.ts'
 
@@ -25,12 +25,12 @@ function termsOf (...headers: ReadonlyArray<readonly [name: string, value: strin
 
 t.test('headers name the transaction, and when its group is asked', async t => {
   t.match(termsOf(['ringmq-transaction', 'shop/a/1 é']), {
-    problem: DelayProblem.none,
+    problem: AppendProblem.none,
     idempotencyKey: 'shop/a/1 é',
     dueMs: now + 30_000
   })
   t.match(termsOf(['ringmq-check-after-ms', '0'], ['ringmq-transaction', 'shop/1']), {
-    problem: DelayProblem.none,
+    problem: AppendProblem.none,
     dueMs: now
   })
   t.equal(producerGroupOf('shop/a/1'), 'shop')
@@ -39,7 +39,7 @@ t.test('headers name the transaction, and when its group is asked', async t => {
 
 t.test('a half message has no delay', async t => {
   for (const name of ['ringmq-delay-ms', 'ringmq-deliver-at']) {
-    t.equal(termsOf(['ringmq-transaction', 'shop/1'], [name, '5']).problem, DelayProblem.halfDelayed)
+    t.equal(termsOf(['ringmq-transaction', 'shop/1'], [name, '5']).problem, AppendProblem.halfDelayed)
   }
 })
 
@@ -55,9 +55,9 @@ t.test('other values are refused', async t => {
     ...ofTransaction,
     ...ofTime,
     termsOf(['ringmq-transaction', 'a/1'], ['ringmq-transaction', 'a/1'])
-  ]) t.equal(terms.problem, DelayProblem.halfMalformed)
+  ]) t.equal(terms.problem, AppendProblem.halfMalformed)
   const terms = termsOf(['ringmq-transaction', 'shop'], ['ringmq-delay-ms', '5'])
   terms.begin(now)
   terms.take(header('ringmq-transaction', 'shop/1'), now)
-  t.equal(terms.problem, DelayProblem.none, 'each message is looked at by itself')
+  t.equal(terms.problem, AppendProblem.none, 'each message is looked at by itself')
 })

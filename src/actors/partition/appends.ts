@@ -8,24 +8,27 @@
  *                                            Joins: ask its coordinator
  * ```
  */
+import { AppendProblem, type AppendRejection, appendRejection } from '../../base/domain/append-problem.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, Offset } from '../../base/domain/ids.ts'
+import { Codec } from '../../record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
+  codecOf,
   isTransactional,
   lastOffsetDeltaOf,
   producerEpochOf,
   producerIdOf,
+  setLogAppendTime,
   validateBatch
 } from '../../record/record-batch.ts'
 import type { PlacedReplica } from '../../replica/placed-replica.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
-import type { Taken } from '../pending/intake.ts'
 import type { Pending } from '../pending/pending.ts'
 import { AppendCounts, type AppendMetrics } from './append-counts.ts'
-import { type BatchCheck, errorOfFault } from './batch-check.ts'
+import { type BatchCheck, errorOfFault, uncompressed } from './batch-check.ts'
 import type { ConfirmedRejections, RejectedAppend } from './confirmed-rejections.ts'
 import { Joins, type JoinsOptions } from './joins.ts'
 import type { TransactionMetrics } from './markers.ts'
@@ -49,6 +52,12 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
   readonly pendingBytesMax: number
   /** See {@link ReturningProducers}. */
   readonly returningIdEnd?: number
+}
+
+interface StoredRecords {
+  readonly baseOffset: number
+  readonly lastOffset: number
+  readonly appendTimeMs?: number | undefined
 }
 
 export class Appends {
@@ -85,9 +94,15 @@ export class Appends {
   }
 
   receive (append: Append, out: Outbox, now: number): void {
-    const errorCode = this.#problem(append, now)
-    if (errorCode !== ErrorCode.NONE) this.#reject(append, errorCode, out)
-    else if (isTransactional(append.records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
+    const { records } = append
+    const limits = this.#options.limits()
+    const problem = this.#problem(append, limits, now)
+    if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)
+    else if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
+      const result = uncompressed(records, limits.batchBytesMax)
+      if (result instanceof Uint8Array) this.receive({ ...append, records: result }, out, now)
+      else this.#reject(append, result, out)
+    } else if (isTransactional(records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
     else this.#append(append, out, now)
   }
 
@@ -110,12 +125,15 @@ export class Appends {
       if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
     }
     const { delays, prepares = false } = append
-    const delayed = limits.delaysByHeaders || delays === true || prepares
-      ? pending.take(records, prepares, now, out)
-      : undefined
-    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) {
-      return this.#reject(append, delayed.errorCode, out, delayed)
+    const mayBePending = limits.delaysByHeaders || delays === true || prepares
+    // A pending message would hold back compaction, because its row points into the log's files.
+    if (mayBePending && limits.compaction.isEnabled) {
+      return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
     }
+    const appendTimeMs = limits.usesAppendTime === true ? Math.floor(this.#options.wallMs(now)) : -1
+    if (appendTimeMs >= 0) setLogAppendTime(records, appendTimeMs)
+    const delayed = mayBePending ? pending.take(records, prepares, now, out) : undefined
+    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#reject(append, delayed, out)
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
     const repeated = dedup === undefined || delayed !== undefined || inTransaction
@@ -133,7 +151,8 @@ export class Appends {
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
     else {
-      ;(acks === 1 ? this.#waitingForDisk : this.#waiting).push(end, replyOffset, replyTo, correlation, duplicateCount)
+      const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
+      waiting.push(end, replyOffset, replyTo, correlation, duplicateCount, appendTimeMs)
     }
   }
 
@@ -158,13 +177,15 @@ export class Appends {
    */
   #respondStored (
     { acks, replyTo, correlation }: Append,
-    { baseOffset, lastOffset }: { readonly baseOffset: number, readonly lastOffset: number },
+    { baseOffset, lastOffset, appendTimeMs }: StoredRecords,
     duplicateCount: number,
     out: Outbox
   ): void {
     if (acks === 0 || lastOffset < this.#acknowledgedEnd) {
-      this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
-    } else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount)
+      this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
+    } else {
+      this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
+    }
   }
 
   endTurn (): void {
@@ -183,8 +204,7 @@ export class Appends {
     return this.#replica.canAppend ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  #problem ({ records, acks, transaction }: Append, now: number): number {
-    const limits = this.#options.limits()
+  #problem ({ records, acks, transaction }: Append, limits: PartitionConfig, now: number): number | AppendRejection {
     const inTransaction = isTransactional(records, 0)
     const problem = this.#logProblem(records, inTransaction ? -1 : acks, limits)
     if (problem !== ErrorCode.NONE) return problem
@@ -203,13 +223,19 @@ export class Appends {
     const problem = this.writeProblem()
     if (problem !== ErrorCode.NONE) return problem
     if (pending.isShortOfSpace) return ErrorCode.KAFKA_STORAGE_ERROR
-    if (acks === -1 && (placed.isStuck || placed.inSyncCount < limits.minInsyncReplicas)) {
+    if (acks === -1 && (placed.isStuck || this.#lacksReplicas(limits))) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }
     if (records.length > limits.batchBytesMax) return ErrorCode.MESSAGE_TOO_LARGE
     return log.unflushedBytes + records.length > pendingBytesMax && log.unflushedBytes > 0
       ? ErrorCode.NOT_ENOUGH_REPLICAS
       : ErrorCode.NONE
+  }
+
+  /** As in Kafka, a `min.insync.replicas` above the number of replicas requires all of them. */
+  #lacksReplicas ({ minInsyncReplicas }: PartitionConfig): boolean {
+    const { inSyncCount } = this.#options.placed
+    return inSyncCount < minInsyncReplicas && inSyncCount < this.#replica.configuration.voters.length
   }
 
   /** @returns whether the reply belongs to a request that was sent to a transaction coordinator */
@@ -230,8 +256,14 @@ export class Appends {
     return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
   }
 
-  readonly #committed = (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number): void => {
-    this.#respond(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
+  readonly #committed = (
+    replyTo: ActorId,
+    correlation: number,
+    baseOffset: number,
+    duplicateCount: number,
+    appendTimeMs: number
+  ): void => {
+    this.#respond(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
   }
 
   /** Fails all waiting appends. Their batches are lost or have an unknown outcome, so clients retry them. */
@@ -262,9 +294,10 @@ export class Appends {
     )
   }
 
-  #reject ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox, rejected?: Taken): void {
+  #reject ({ records, replyTo, correlation }: Append, reason: number | AppendRejection, out: Outbox): void {
     this.#returning.forget(producerIdOf(records, 0))
-    this.#respond(out, replyTo, correlation, errorCode, -1, 0, rejected)
+    if (typeof reason === 'number') this.#respond(out, replyTo, correlation, reason, -1)
+    else this.#respond(out, replyTo, correlation, reason.errorCode, -1, 0, -1, reason)
   }
 
   #respond (
@@ -274,7 +307,8 @@ export class Appends {
     errorCode: number,
     baseOffset: number,
     duplicateCount = 0,
-    rejected?: Taken
+    logAppendTimeMs = -1,
+    rejected?: AppendRejection
   ): void {
     out.tell<Appended>(replyTo, {
       kind: 'appended',
@@ -282,10 +316,10 @@ export class Appends {
       errorCode,
       baseOffset,
       duplicateCount,
-      logAppendTimeMs: -1,
+      logAppendTimeMs,
       logStartOffset: this.#replica.log.logStartOffset,
       problem: rejected?.problem,
-      badRecord: rejected?.badRecord
+      badRecords: rejected?.badRecords
     })
   }
 }

@@ -12,9 +12,11 @@
  *  uncompressed  the first 16 records are checked     all records
  *  compressed    the first batch, later one in 64     every batch
  * ```
+ * In a compacted topic every record is checked, because a record without a key could never be compacted.
  */
+import { AppendProblem, type AppendRejection, appendRejection } from '../../base/domain/append-problem.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import { Codec, decompress, UnpackedSizeError } from '../../record/compression.ts'
+import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
@@ -30,7 +32,8 @@ import {
   recordCountOf,
   setMaxTimestamp
 } from '../../record/record-batch.ts'
-import { RecordScan } from '../../record/record-scan.ts'
+import { keylessRecords, RecordScan } from '../../record/record-scan.ts'
+import { withRecords } from '../../record/with-records.ts'
 import type { PartitionConfig } from './messages.ts'
 
 /**
@@ -42,15 +45,20 @@ const freshMs = 60_000
  * The number of records sampled per batch. Checking all records of a large batch would double the cost of appending it.
  */
 const sampledRecordsMax = 16
-/** The maximum decompressed size of a batch. For a larger batch only the header is checked. */
+/**
+ * The maximum decompressed size of a batch. For a larger batch only the header is checked, unless the topic needs its
+ * records.
+ */
 const unpackedBytesMax = 16 * 1024 * 1024
 /**
  * The maximum number of compressed batches accepted without decompression between two checks. The interval doubles with
  * each valid batch.
  */
 const unopenedMax = 63
+/** The maximum number of records that a rejection names. Each one adds an error message to the response. */
+const badRecordsMax = 1000
 
-type Limits = Pick<PartitionConfig, 'checkRecords' | 'timestampAfterMaxMs' | 'timestampBeforeMaxMs'>
+type Limits = Pick<PartitionConfig, 'checkRecords' | 'compaction' | 'timestampAfterMaxMs' | 'timestampBeforeMaxMs'>
 
 export class BatchCheck {
   readonly #wallMs: (now: number) => number
@@ -86,9 +94,23 @@ export class BatchCheck {
    *
    * @param batch  has passed `validateBatch`
    */
-  check (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+  check (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
     if (baseSequenceOf(batch, 0) < 0 && hasProducer(batch, 0)) return ErrorCode.INVALID_RECORD
+    if (limits.compaction.isEnabled) return this.#checkKeyed(batch, limits, now)
     return isPlain(batch, 0) ? this.#checkPlain(batch, limits, now) : this.#checkOther(batch, limits, now)
+  }
+
+  #checkKeyed (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
+    if (hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
+    const records = unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact)
+    if (!(records instanceof Uint8Array)) return records
+    const count = recordCountOf(batch, 0)
+    if (!this.#scan.read(records, 0, count, baseTimestampOf(batch, 0))) return ErrorCode.INVALID_RECORD
+    const keyless = keylessRecords(records, count, badRecordsMax)
+    if (keyless === undefined) return ErrorCode.INVALID_RECORD
+    return keyless.length > 0
+      ? appendRejection(AppendProblem.keyMissing, keyless)
+      : this.#checkTimestamps(batch, limits, now)
   }
 
   #checkPlain (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
@@ -108,8 +130,7 @@ export class BatchCheck {
   /** Checks a batch that is compressed, or has attributes that clients must not set. */
   #checkOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
     const codec = codecOf(batch, 0)
-    // Only the broker may write control batches and log-append timestamps.
-    if (codec > Codec.zstd || isControl(batch, 0) || isLogAppendTime(batch, 0)) return ErrorCode.INVALID_RECORD
+    if (codec > Codec.zstd || hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
     // Even with the best compression, each record adds about one byte to the batch.
     if (
@@ -180,6 +201,30 @@ export class BatchCheck {
     if (maxTimestampOf(batch, 0) < this.#clockMs) setMaxTimestamp(batch, 0, this.#clockMs)
     return ErrorCode.NONE
   }
+}
+
+/** Only the broker may write control batches and log-append timestamps. */
+const hasBrokerAttributes = (batch: Uint8Array): boolean => isControl(batch, 0) || isLogAppendTime(batch, 0)
+
+/** Returns the uncompressed records of a batch, or the reason for rejecting it. */
+function unpack (
+  batch: Uint8Array,
+  bytesMax: number,
+  tooLarge: AppendProblem
+): Uint8Array | ErrorCode | AppendRejection {
+  try {
+    return decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), bytesMax)
+  } catch (error) {
+    if (!(error instanceof CompressionError)) throw error
+    return error instanceof UnpackedSizeError ? appendRejection(tooLarge) : ErrorCode.INVALID_RECORD
+  }
+}
+
+/** Returns the uncompressed form of a batch, or the reason for rejecting it. */
+export function uncompressed (batch: Uint8Array, batchBytesMax: number): Uint8Array | ErrorCode | AppendRejection {
+  const bytesMax = Math.min(unpackedBytesMax, batchBytesMax - batchHeaderBytes)
+  const records = unpack(batch, bytesMax, AppendProblem.tooLargeUncompressed)
+  return records instanceof Uint8Array ? withRecords(batch, records, Codec.none) : records
 }
 
 export function errorOfFault (fault: BatchFault): ErrorCode {

@@ -4,7 +4,7 @@
  * integers.
  */
 import type { MessageCodec } from '../../runtime/codec.ts'
-import type { DelayProblem } from '../../base/domain/delay-problem.ts'
+import type { AppendProblem } from '../../base/domain/append-problem.ts'
 import type { ActorId, Offset, Term } from '../../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from '../../log/aborted-range.ts'
 import type { Append, Appended, Fetch, Fetched, Unwatch } from './messages.ts'
@@ -12,6 +12,10 @@ import type { Append, Appended, Fetch, Fetched, Unwatch } from './messages.ts'
 /** The flag bits of an encoded {@link Append}. */
 const appendFlags = { delays: 1, prepares: 2, transaction: 4, adds: 8 } as const
 const idLengthShift = 16
+const noRecords: readonly number[] = []
+
+const readIndexes = (view: DataView, at: number, length: number): number[] =>
+  Array.from({ length }, (_, i) => view.getUint32(at + 4 * i, true))
 
 /**
  * ```
@@ -57,33 +61,36 @@ const append: MessageCodec<Append> = {
 
 /**
  * ```
- * 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64 (badRecord if there is a problem)
- * 16 logAppendTimeMs f64 | 24 logStartOffset f64 | 32 duplicateCount u32
+ * 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64
+ * 16 logAppendTimeMs f64 | 24 logStartOffset f64 | 32 duplicateCount u32 | 36 number of badRecords u32
+ * 40 badRecords, each u32 …
  * ```
  */
 const appended: MessageCodec<Appended> = {
   kind: 'appended',
   code: 2,
-  size: () => 40,
+  size: ({ badRecords = noRecords }) => 40 + 4 * badRecords.length,
   write: (message, { view }, offset) => {
     view.setUint32(offset, message.correlation, true)
     view.setInt16(offset + 4, message.errorCode, true)
     view.setUint16(offset + 6, message.problem ?? 0, true)
-    view.setFloat64(offset + 8, message.problem ? message.badRecord ?? -1 : message.baseOffset, true)
+    view.setFloat64(offset + 8, message.baseOffset, true)
     view.setFloat64(offset + 16, message.logAppendTimeMs, true)
     view.setFloat64(offset + 24, message.logStartOffset, true)
     view.setUint32(offset + 32, message.duplicateCount ?? 0, true)
+    const { badRecords = noRecords } = message
+    view.setUint32(offset + 36, badRecords.length, true)
+    for (let i = 0; i < badRecords.length; i++) view.setUint32(offset + 40 + 4 * i, badRecords[i]!, true)
   },
   read: ({ view }, offset) => {
-    const problem = view.getUint16(offset + 6, true) as DelayProblem
-    const number = view.getFloat64(offset + 8, true)
+    const badCount = view.getUint32(offset + 36, true)
     return {
       kind: 'appended',
       correlation: view.getUint32(offset, true),
       errorCode: view.getInt16(offset + 4, true),
-      problem,
-      badRecord: problem === 0 ? -1 : number,
-      baseOffset: problem === 0 ? number : -1,
+      problem: view.getUint16(offset + 6, true) as AppendProblem,
+      badRecords: badCount === 0 ? noRecords : readIndexes(view, offset + 40, badCount),
+      baseOffset: view.getFloat64(offset + 8, true),
       duplicateCount: view.getUint32(offset + 32, true),
       logAppendTimeMs: view.getFloat64(offset + 16, true),
       logStartOffset: view.getFloat64(offset + 24, true)

@@ -35,6 +35,7 @@ import {
   batchHeaderBytes,
   codecOf,
   hasProducer,
+  isLogAppendTime,
   isTransactional,
   lastOffsetDeltaOf,
   maxTimestampOf,
@@ -183,15 +184,16 @@ export class Deduplication {
     const count = recordCountOf(batch, 0)
     const lastDelta = lastOffsetDeltaOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
-    // For records without a timestamp, the leader has written the arrival time into this header field.
-    const untimedMs = maxTimestampOf(batch, 0)
+    // For log-append timestamps and records without a timestamp, this header field has the arrival time.
+    const arrivalMs = maxTimestampOf(batch, 0)
+    const hasOwnTimes = !isLogAppendTime(batch, 0)
     this.#kept.length = 0
     this.#newestMs = this.#firstOffset = this.#lastOffset = -1
     let at = 0
     for (let i = 0; i < count; i++) {
       const start = at
       const ownMs = baseMs + parts.read(payload, at)
-      const timeMs = ownMs < 0 ? untimedMs : ownMs
+      const timeMs = hasOwnTimes && ownMs >= 0 ? ownMs : arrivalMs
       const delta = varint(payload, parts.deltaAt)
       if (!(delta >= 0 && delta <= lastDelta)) throw new RecordError('record outside its batch')
       at = parts.end

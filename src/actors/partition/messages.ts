@@ -2,7 +2,7 @@
 import { undeliverable, type Message, type Reply, type Request } from '../../runtime/actor.ts'
 import type { LogConfig, ReadPlan } from '../../log/log.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
-import type { DelayProblem } from '../../base/domain/delay-problem.ts'
+import type { AppendProblem } from '../../base/domain/append-problem.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { DedupConfig } from './deduplication.ts'
 import type { HalfPoll, HalfPollEnd, PendingRequest } from './pending-messages.ts'
@@ -40,13 +40,10 @@ export interface Append extends Request {
 export interface Appended extends Reply {
   readonly kind: 'appended'
   readonly errorCode: number
-  /** The reason why a delayed message was rejected; omitted or 0 if none was. */
-  readonly problem?: DelayProblem
-  /**
-   * The index in the batch of the message that has the `problem`, so that clients can resend the others. It is -1 or
-   * omitted if no single message is at fault.
-   */
-  readonly badRecord?: number
+  /** The reason for the rejection, if the error code does not explain it; otherwise omitted or 0. */
+  readonly problem?: AppendProblem
+  /** The indexes in the batch of messages that have the `problem`, so that clients can resend the others. */
+  readonly badRecords?: readonly number[]
   /** -1 if there is an error. */
   readonly baseOffset: number
   /** The number of messages in the batch that deduplication dropped. */
@@ -230,7 +227,10 @@ export interface PartitionConfig extends LogConfig {
   readonly compaction: CompactionConfig
   /** The maximum size of a batch in bytes, `max.message.bytes`. */
   readonly batchBytesMax: number
-  /** The number of voters that must hold a batch before acks=all is acknowledged, `min.insync.replicas`. */
+  /**
+   * The number of voters that must hold a batch before acks=all is acknowledged, `min.insync.replicas`. A partition
+   * with fewer voters needs all of them.
+   */
   readonly minInsyncReplicas: number
   /**
    * How far a record's timestamp may be ahead of or behind the broker's clock: `message.timestamp.after.max.ms` and
@@ -238,6 +238,10 @@ export interface PartitionConfig extends LogConfig {
    */
   readonly timestampAfterMaxMs: number
   readonly timestampBeforeMaxMs: number
+  /** Whether records carry the leader's time instead of their producer's, `message.timestamp.type`. */
+  readonly usesAppendTime?: boolean
+  /** Whether the leader decompresses batches before it stores them, `compression.type`. */
+  readonly storesUncompressed?: boolean
   /** Whether the records inside a client's batch are validated. */
   readonly checkRecords: boolean
   /**

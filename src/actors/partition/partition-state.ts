@@ -9,6 +9,7 @@ import {
   baseOffsetOf,
   baseSequenceOf,
   isControl,
+  isLogAppendTime,
   isTransactional,
   lastOffsetDeltaOf,
   maxTimestampOf,
@@ -126,7 +127,8 @@ export class PartitionState implements DerivedState {
       baseSequenceOf(batch, 0),
       offset,
       lastOffsetDeltaOf(batch, 0),
-      maxTimestampOf(batch, 0)
+      maxTimestampOf(batch, 0),
+      isLogAppendTime(batch, 0)
     )
     if (inTransaction) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
   }

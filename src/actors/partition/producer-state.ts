@@ -50,6 +50,8 @@ interface Batch {
   readonly lastSequence: number
   readonly baseOffset: number
   readonly lastOffset: number
+  /** The log-append timestamp, for the response to a retry. Snapshots do not keep it. */
+  readonly appendTimeMs?: number | undefined
 }
 
 /** Returns a producer's state without its batches and markers at or above `end`, or undefined if nothing remains. */
@@ -97,7 +99,7 @@ type Row = [id: number, epoch: number, lastTimestamp: number, batches: number[],
 /** The result of checking an incoming batch against the state at the log's end. */
 export type SequenceCheck =
   { readonly kind: 'next' } |
-  { readonly kind: 'duplicate', readonly baseOffset: number, readonly lastOffset: number } |
+  { readonly kind: 'duplicate' } & Pick<Batch, 'baseOffset' | 'lastOffset' | 'appendTimeMs'> |
   { readonly kind: 'out-of-order' } |
   { readonly kind: 'old-epoch' }
 
@@ -157,7 +159,8 @@ export class ProducerState {
     for (let i = batches.length - 1; i >= 0; i--) {
       const batch = batches[i]!
       if (batch.baseSequence === baseSequence && batch.lastSequence === last) {
-        return { kind: 'duplicate', baseOffset: batch.baseOffset, lastOffset: batch.lastOffset }
+        const { baseOffset, lastOffset, appendTimeMs } = batch
+        return { kind: 'duplicate', baseOffset, lastOffset, ...appendTimeMs === undefined ? {} : { appendTimeMs } }
       }
     }
     return outOfOrder
@@ -173,7 +176,8 @@ export class ProducerState {
     baseSequence: number,
     baseOffset: number,
     lastOffsetDelta: number,
-    timestamp: number
+    timestamp: number,
+    isAppendTime = false
   ): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, epoch, timestamp)
     const newest = producer.batches.at(-1)
@@ -187,7 +191,8 @@ export class ProducerState {
       baseSequence,
       lastSequence: lastSequence(baseSequence, lastOffsetDelta),
       baseOffset,
-      lastOffset: baseOffset + lastOffsetDelta
+      lastOffset: baseOffset + lastOffsetDelta,
+      appendTimeMs: isAppendTime ? timestamp : undefined
     })
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }

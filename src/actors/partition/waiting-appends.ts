@@ -11,6 +11,7 @@ export class WaitingAppends {
   #replyTos = new Uint32Array(64)
   #correlations = new Uint32Array(64)
   #duplicateCounts = new Uint32Array(64)
+  #appendTimes = new Float64Array(64)
   #head = 0
   #count = 0
 
@@ -18,7 +19,14 @@ export class WaitingAppends {
     return this.#count
   }
 
-  push (end: Offset, baseOffset: number, replyTo: ActorId, correlation: number, duplicateCount = 0): void {
+  push (
+    end: Offset,
+    baseOffset: number,
+    replyTo: ActorId,
+    correlation: number,
+    duplicateCount = 0,
+    appendTimeMs = -1
+  ): void {
     if (this.#count === this.#ends.length) this.#grow()
     const slot = (this.#head + this.#count) & (this.#ends.length - 1)
     this.#ends[slot] = end
@@ -26,13 +34,20 @@ export class WaitingAppends {
     this.#replyTos[slot] = replyTo
     this.#correlations[slot] = correlation
     this.#duplicateCounts[slot] = duplicateCount
+    this.#appendTimes[slot] = appendTimeMs
     this.#count++
   }
 
   /** Removes every append that ends at or below `end`, and passes it to `respond`. */
   take (
     end: number,
-    respond: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void
+    respond: (
+      replyTo: ActorId,
+      correlation: number,
+      baseOffset: number,
+      duplicateCount: number,
+      appendTimeMs: number
+    ) => void
   ): void {
     const mask = this.#ends.length - 1
     while (this.#count > 0 && this.#ends[this.#head]! <= end) {
@@ -43,7 +58,8 @@ export class WaitingAppends {
         this.#replyTos[slot]! as ActorId,
         this.#correlations[slot]!,
         this.#baseOffsets[slot]!,
-        this.#duplicateCounts[slot]!
+        this.#duplicateCounts[slot]!,
+        this.#appendTimes[slot]!
       )
     }
   }
@@ -59,6 +75,7 @@ export class WaitingAppends {
     this.#replyTos = inOrder(this.#replyTos, new Uint32Array(size * 2))
     this.#correlations = inOrder(this.#correlations, new Uint32Array(size * 2))
     this.#duplicateCounts = inOrder(this.#duplicateCounts, new Uint32Array(size * 2))
+    this.#appendTimes = inOrder(this.#appendTimes, new Float64Array(size * 2))
     this.#head = 0
   }
 }

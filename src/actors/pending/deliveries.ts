@@ -18,7 +18,7 @@ import { EntryWriter, joinedFlag } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { frameRecords } from '../../record/frame-records.ts'
-import { batchHeaderBytes } from '../../record/record-batch.ts'
+import { batchHeaderBytes, setLogAppendTime } from '../../record/record-batch.ts'
 import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -65,12 +65,18 @@ export interface PendingMetrics {
   undelivered(count: number): void
 }
 
+export interface DeliverySettings {
+  /** Whether delivered messages are marked as having the broker's timestamp. They get it in any case. */
+  readonly usesAppendTime?: boolean
+}
+
 export interface DeliveriesOptions {
   readonly metrics: PendingMetrics
   readonly replica: PendingReplica
   readonly state: PendingState
   readonly reads: PendingReads
   readonly share: TurnShare
+  readonly limits: () => DeliverySettings
 }
 
 export class Deliveries {
@@ -83,6 +89,7 @@ export class Deliveries {
   readonly #busy: BusyRows
   readonly #space: DiskSpace
   readonly #share: TurnShare
+  readonly #limits: DeliveriesOptions['limits']
   /** Whether a {@link PendingDeliver} timer is running. */
   #hasTimer = false
   readonly #metrics: PendingMetrics
@@ -94,7 +101,7 @@ export class Deliveries {
   readonly #entries = new EntryWriter()
   #messages = new Uint8Array(0)
 
-  constructor ({ replica, state, reads, metrics, share }: DeliveriesOptions, busy: BusyRows, space: DiskSpace) {
+  constructor ({ replica, state, reads, metrics, share, limits }: DeliveriesOptions, busy: BusyRows, space: DiskSpace) {
     this.window = new WriteWindow(replica.log, share)
     this.#space = space
     this.#state = state
@@ -102,6 +109,7 @@ export class Deliveries {
     this.#replica = replica
     this.#reads = reads
     this.#share = share
+    this.#limits = limits
     this.#busy = busy
   }
 
@@ -248,6 +256,7 @@ export class Deliveries {
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
     const batch = frameRecords(this.#messages, at, count, wallMs)
+    if (this.#limits().usesAppendTime === true) setLogAppendTime(batch, wallMs)
     this.#replica.append(
       this.#entries.frame(joinedFlag, { type: ControlType.deliver, offsets: 1, timestampMs: wallMs }),
       out

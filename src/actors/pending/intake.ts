@@ -8,7 +8,7 @@
  * ```
  * A `put` in a transaction takes effect when the transaction commits.
  */
-import { DelayProblem, delayErrorCode } from '../../base/domain/delay-problem.ts'
+import { appendErrorCode, AppendProblem, type AppendRejection } from '../../base/domain/append-problem.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { DelayedBatch, mayDelay } from '../../pending/delayed-batch.ts'
@@ -48,11 +48,7 @@ export interface IntakeLimits {
 }
 
 /** The result of appending a batch with delayed messages. */
-export interface Taken {
-  readonly errorCode: ErrorCode
-  readonly problem: DelayProblem
-  /** The index in the batch of the record that caused the problem, or -1 if no single record did. */
-  readonly badRecord: number
+export interface Taken extends AppendRejection {
   /** The offset of the client's first message. */
   readonly baseOffset: Offset
   /** The exclusive end. The batch is committed once the high watermark reaches it. */
@@ -68,10 +64,10 @@ interface InFlight {
 
 const noLimits = { delayMsMax: Infinity }
 
-const rejection = (errorCode: ErrorCode, problem: DelayProblem = DelayProblem.none, badRecord = -1): Taken => ({
+const rejection = (errorCode: ErrorCode, problem: AppendProblem = AppendProblem.none, badRecord = -1): Taken => ({
   errorCode,
   problem,
-  badRecord,
+  badRecords: badRecord < 0 ? [] : [badRecord],
   baseOffset: -1 as Offset,
   endOffset: -1 as Offset
 })
@@ -115,7 +111,7 @@ export class Intake {
     try {
       return this.#take(records, prepares, limits, store, isReady, nowMs, out)
     } catch (error) {
-      if (error instanceof UnpackedSizeError) return rejection(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+      if (error instanceof UnpackedSizeError) return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
       if (error instanceof RecordError || error instanceof CompressionError) return rejection(ErrorCode.INVALID_RECORD)
       throw error
     }
@@ -139,14 +135,14 @@ export class Intake {
     const problem = prepares
       ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
       : batch.split(records, payload, nowMs, limits)
-    if (problem !== DelayProblem.none) return rejection(delayErrorCode(problem), problem, batch.badRecord)
+    if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
     if (batch.delayed === 0) return undefined
     if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
-      return rejection(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+      return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
     }
     this.#settle(store)
     if ((store?.rows.count ?? 0) + this.#rows + batch.delayed > limits.pendingRowsMax) {
-      return rejection(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
+      return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
     }
     if (batch.idempotencyKeys.length > 0) {
       // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
@@ -163,7 +159,7 @@ export class Intake {
       if (taken >= 0) {
         return rejection(
           ErrorCode.DUPLICATE_RESOURCE,
-          prepares ? DelayProblem.transactionTaken : DelayProblem.ownIdTaken,
+          prepares ? AppendProblem.transactionTaken : AppendProblem.ownIdTaken,
           batch.idempotencyKeyRecords[taken]
         )
       }
@@ -211,8 +207,8 @@ export class Intake {
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
     return {
       errorCode: ErrorCode.NONE,
-      problem: DelayProblem.none,
-      badRecord: -1,
+      problem: AppendProblem.none,
+      badRecords: [],
       baseOffset: rest === undefined ? putOffset : putOffset + 1 as Offset,
       endOffset
     }

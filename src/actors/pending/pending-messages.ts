@@ -23,7 +23,13 @@ import {
 } from '../partition/messages.ts'
 import type { ClockJump, WheelDue } from '../timing-wheel/messages.ts'
 import { Alarms } from './alarms.ts'
-import { Deliveries, type DeliveriesOptions, type PendingBodiesRead, type PendingDeliver } from './deliveries.ts'
+import {
+  Deliveries,
+  type DeliveriesOptions,
+  type DeliverySettings,
+  type PendingBodiesRead,
+  type PendingDeliver
+} from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { Pending, type PendingOptions } from './pending.ts'
@@ -60,14 +66,14 @@ export interface PendingSize {
 }
 export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0 }
 
-export type PendingMessagesOptions = PendingOptions & DeliveriesOptions & {
+export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   /**
    * Returns the clock jump that the wheel has not yet accepted at the monotonic time `now`. By default there is none.
    */
   readonly clockJump?: (now: number) => ClockJump | undefined
-  readonly limits: () => HalfLimits & IntakeLimits
+  readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
 }
 
 export class PendingMessages extends Pending {

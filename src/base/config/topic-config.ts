@@ -90,7 +90,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: '1',
     brokerWide: 'min.insync.replicas',
-    doc: 'Replicas that must have a batch before acks=all succeeds. It cannot exceed the replication factor.'
+    doc: 'Replicas that must have a batch before acks=all succeeds. A partition with fewer replicas needs all.'
   },
   {
     name: 'ringmq.flush',
@@ -207,22 +207,21 @@ export const topicSettings: readonly TopicSetting[] = [
   {
     name: 'compression.type',
     type: 'string',
-    values: ['producer', 'gzip', 'snappy', 'lz4', 'zstd'],
+    values: ['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
     fallback: 'producer',
     brokerWide: 'compression.type',
     doc: 'Codec of stored batches; `producer` keeps the codec of the producer. ' +
       'Batches below `compression_threshold` or above 2 MiB, delayed messages and, under high load, some other ' +
-      'batches are stored unchanged. `compression_enabled` and `compression_type` set it for new topics.',
-    reason: 'compressed batches are never stored uncompressed'
+      'batches are not recompressed. `compression_enabled` and `compression_type` set it for new topics.'
   },
   {
     name: 'message.timestamp.type',
     type: 'string',
-    values: ['CreateTime'],
+    values: ['CreateTime', 'LogAppendTime'],
     fallback: 'CreateTime',
     brokerWide: 'log.message.timestamp.type',
-    doc: 'Timestamps of records come from their producer.',
-    reason: 'records keep the timestamps of their producer'
+    doc: 'Whether a record has the timestamp of its producer, or the time at which the leader appended it. ' +
+      'The next two settings apply only to `CreateTime`.'
   },
   {
     name: 'message.timestamp.after.max.ms',

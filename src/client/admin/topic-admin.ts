@@ -1,9 +1,14 @@
 /** Operations on an existing topic: adding partitions and deleting its oldest messages. */
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
+
+/** The response to DeleteRecords has no error message. */
+const compactedOnly =
+  'messages can be deleted by offset only if the cleanup.policy of a compacted topic includes delete'
 
 /** @param total  the new number of partitions, including the existing ones */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
@@ -38,7 +43,7 @@ export async function deleteBelow (
       const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
       const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
       for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
-        checkTopic(topic, errorCode)
+        checkTopic(topic, errorCode, errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : null)
         starts.set(index, lowWatermark)
       }
     }

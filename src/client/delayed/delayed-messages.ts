@@ -2,7 +2,7 @@
  * Queries and changes delayed and half messages. Calls for the same partition in one turn of the event loop are batched
  * into one request.
  */
-import { DelayProblem, delayProblemText } from '../../base/domain/delay-problem.ts'
+import { AppendProblem, appendProblemText } from '../../base/domain/append-problem.ts'
 import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
@@ -73,7 +73,10 @@ export class DelayedMessages {
       let row = (await response)[index]
       if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
       if (row === undefined) return unknown(name, undefined)
-      check(row.errorCode, row.errorCode === ErrorCode.POLICY_VIOLATION ? delayProblemText(DelayProblem.tooLate) : null)
+      check(
+        row.errorCode,
+        row.errorCode === ErrorCode.POLICY_VIOLATION ? appendProblemText(AppendProblem.tooLate) : null
+      )
       return describe(topic, partition, row)
     } finally {
       this.#admission.leave(0)

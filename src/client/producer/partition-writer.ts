@@ -71,6 +71,19 @@ const noResponse = (acks: number): ProduceResult => ({
   recordErrors: []
 })
 
+/**
+ * Returns where to split a rejected batch, or undefined if no part of it can succeed. A batch with several bad records
+ * is halved, because removing them one by one would resend the rest each time.
+ */
+function splitIndex (
+  errorCode: number,
+  recordErrors: ProduceResult['recordErrors'],
+  count: number
+): number | undefined {
+  if (recordErrors.length === count) return undefined
+  return errorCode === ErrorCode.MESSAGE_TOO_LARGE || recordErrors.length > 1 ? count >> 1 : recordErrors[0]?.batchIndex
+}
+
 export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse> {
   readonly #router: TopicRouter
   readonly #options: PartitionWriterOptions
@@ -273,7 +286,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       await produceBatch(connection, options, batch.records) ?? noResponse(acks)
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
-    batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
+    batch.badRecord = splitIndex(errorCode, recordErrors, builder.count)
     checkTopic(topic, errorCode, errorMessage)
     onDuplicates?.(duplicateCount)
     return baseOffset

@@ -2,6 +2,9 @@
 import { Buffer } from 'node:buffer'
 import t from 'tap'
 import { BatchCheck } from '../../../src/actors/partition/batch-check.ts'
+import { brokerConfig } from '../../../src/base/config/config.ts'
+import { compactionConfig } from '../../../src/broker/partition-config.ts'
+import { AppendProblem } from '../../../src/base/domain/append-problem.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { crc32c } from '../../../src/base/encoding/crc32c.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
@@ -11,7 +14,8 @@ import { type BatchInput, encodeRecords, frameBatch } from '../../../src/record/
 const now = 1_800_000_000_000
 const hour = 3_600_000
 const week = 7 * 24 * hour
-const limits = { checkRecords: true, timestampAfterMaxMs: hour, timestampBeforeMaxMs: Infinity }
+const compaction = compactionConfig(brokerConfig(), {})
+const limits = { compaction, checkRecords: true, timestampAfterMaxMs: hour, timestampBeforeMaxMs: Infinity }
 const { none, gzip, lz4, snappy, zstd } = Codec
 const { NONE, INVALID_RECORD, INVALID_TIMESTAMP } = ErrorCode
 
@@ -30,7 +34,7 @@ function taken (check: BatchCheck, bytes: Uint8Array, more: Partial<typeof limit
       ? 'INVALID_RECORD'
       : code === INVALID_TIMESTAMP
       ? 'INVALID_TIMESTAMP'
-      : `${code}`
+      : JSON.stringify(code)
   }
   return validateBatch(bytes, 0, bytes.length) === BatchFault.none ? maxTimestampOf(bytes, 0) : 'no longer sound'
 }
@@ -168,4 +172,34 @@ t.test('a batch that unpacks to more than is opened here counts from its arrival
     taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now + week, records: [{ value }] }, gzip)),
     'INVALID_TIMESTAMP'
   )
+})
+
+t.test('a compacted topic checks every record of every batch', async t => {
+  const keyed = { ...limits, checkRecords: false, compaction: { ...compaction, isEnabled: true } }
+  const records = Array.from({ length: 100 }, (_, i) => ({ key: i === 0 ? '' : 'k', value: i === 1 ? null : 'v' }))
+  for (const codec of [none, gzip, snappy, lz4, zstd]) {
+    const check = new BatchCheck(wallMs => wallMs)
+    const result = (records: BatchInput['records']) =>
+      check.check(batch({ timestamp: now, records }, codec), keyed, now)
+    for (let i = 0; i < 3; i++) t.equal(result(records), NONE, 'empty keys and tombstones are accepted')
+    t.strictSame(
+      result([...records, { value: 'v' }, ...records, { value: null }]),
+      { errorCode: INVALID_RECORD, problem: AppendProblem.keyMissing, badRecords: [100, 201] }
+    )
+    // The offset deltas restart at 0 in the middle of this batch.
+    const twice = compress(codec, Buffer.concat([encodeRecords(records), encodeRecords(records)]))
+    const restarted = frameBatch({ timestamp: now, records: [...records, ...records], attributes: codec }, twice)
+    t.equal(check.check(restarted, keyed, now), INVALID_RECORD)
+  }
+  const check = (input: BatchInput, codec: number) =>
+    new BatchCheck(wallMs => wallMs).check(batch(input, codec), keyed, now)
+  const keyless = Array.from({ length: 2000 }, () => ({ value: 'v' }))
+  t.match(check({ timestamp: now, records: keyless }, none), { badRecords: { length: 1000 } }, 'the list is bounded')
+  t.equal(check({ timestamp: now + week, records }, none), INVALID_TIMESTAMP)
+  for (const codec of [none, zstd]) {
+    t.match(
+      check({ timestamp: now, records: [{ key: 'k', value: new Uint8Array(16 << 20) }] }, codec),
+      { errorCode: ErrorCode.MESSAGE_TOO_LARGE, problem: AppendProblem.tooLargeToCompact }
+    )
+  }
 })

@@ -111,18 +111,18 @@ t.test('an append, with delays or without, and what was wrong with them', async 
     correlation: 9,
     errorCode: -1,
     problem: 0,
-    badRecord: -1,
+    badRecords: [],
     baseOffset: 2 ** 40,
     duplicateCount: 7,
     logAppendTimeMs: 2 ** 41,
     logStartOffset: 2 ** 42
   }
   t.strictSame(through(appended), appended)
-  t.strictSame(through({ ...appended, problem: undefined, badRecord: undefined }), appended)
-  t.strictSame(through({ ...appended, problem: 6, badRecord: 3, baseOffset: -1 }), {
+  t.strictSame(through({ ...appended, problem: undefined, badRecords: undefined }), appended)
+  t.strictSame(through({ ...appended, problem: 6, badRecords: [3, 70_000], baseOffset: -1 }), {
     ...appended,
     problem: 6,
-    badRecord: 3,
+    badRecords: [3, 70_000],
     baseOffset: -1
   })
 })

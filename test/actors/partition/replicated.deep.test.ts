@@ -62,6 +62,16 @@ t.test('who does not lead takes nothing', async t => {
   await done(cluster)
 })
 
+t.test('min.insync.replicas above the number of replicas needs all of them', async t => {
+  const { cluster, leader, one } = await setUp({ minInsyncReplicas: 5 })
+  const stored = cluster.produce(leader, ['x'])
+  await cluster.until(() => cluster.respond(leader, stored) !== undefined, 'it is acknowledged')
+  t.equal(cluster.respond(leader, stored).errorCode, ErrorCode.NONE)
+  cluster.tellPeers(one.member, false)
+  t.equal(cluster.respond(leader, cluster.produce(leader, ['y'])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+  await done(cluster)
+})
+
 t.test('min.insync.replicas above the majority: with too few in sync acks=all is refused, else it waits for that many', async t => {
   const { cluster, leader, one, other } = await setUp({ minInsyncReplicas: 3 })
   cutOff(cluster, other)

@@ -17,6 +17,7 @@ import { targetOf, type BrokerState, type MetadataState } from '../metadata/stat
 import { brokersNeeded, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
+import { insyncProblem } from './config-decisions.ts'
 
 /** The outcome of a whole request. */
 export interface Verdict {
@@ -156,12 +157,9 @@ export function decideReassignments (
       )
       continue
     }
-    const insync = Number(found.topic.config['min.insync.replicas'] ?? 1)
-    if (members.length < insync) {
-      respond(
-        ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-        `min.insync.replicas of topic ${name} is ${insync}: with ${members.length} replicas it could not be written to`
-      )
+    const tooFew = insyncProblem(found.topic.config, { replicas: members.length, featureLevel: state.featureLevel })
+    if (tooFew !== undefined) {
+      respond(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `topic ${name}: ${tooFew}`)
       continue
     }
     const record = moveTo({ id, partition }, assignment, members)

@@ -38,7 +38,9 @@ export function alteredConfig (
 
 /** Returns why this topic cannot have these settings, or undefined if it can. */
 export function configProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
-  return insyncProblem(config, replicas) ??
+  return insyncProblem(config, { replicas, featureLevel }) ??
+    lagProblem(config) ??
+    newValueProblem(config, featureLevel) ??
     (hasCleanupPolicy(config, 'compact') ? compactionProblem(config, featureLevel) : undefined) ??
     (config['ringmq.delay'] === 'true' ? pendingProblem(featureLevel) : undefined) ??
     (isDeduplicated(config) ? levelProblem('ringmq.dedup', dedupLevel, featureLevel) : undefined)
@@ -52,6 +54,14 @@ function levelProblem (setting: string, neededLevel: number, featureLevel: numbe
     'after all brokers are upgraded, run: ringmq cluster upgrade'
 }
 
+/** Brokers below {@link compactionLevel} would ignore these values, or fail on them. */
+const newValues = [['message.timestamp.type', 'LogAppendTime'], ['compression.type', 'uncompressed']] as const
+
+function newValueProblem (config: Config, featureLevel: number): string | undefined {
+  const found = newValues.find(([name, value]) => config[name] === value)
+  return found === undefined ? undefined : levelProblem(found.join('='), compactionLevel, featureLevel)
+}
+
 function compactionProblem (config: Config, featureLevel: number): string | undefined {
   if (config['ringmq.delay'] === 'true') {
     return 'ringmq.delay and cleanup.policy=compact exclude each other: ' +
@@ -61,7 +71,7 @@ function compactionProblem (config: Config, featureLevel: number): string | unde
     return 'ringmq.dedup and cleanup.policy=compact exclude each other: ' +
       'deduplication would drop a write that returns a key to an earlier value; set ringmq.dedup=off'
   }
-  return lagProblem(config) ?? levelProblem('cleanup.policy=compact', compactionLevel, featureLevel)
+  return levelProblem('cleanup.policy=compact', compactionLevel, featureLevel)
 }
 
 function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': max }: Config): string | undefined {
@@ -70,12 +80,12 @@ function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': ma
     : undefined
 }
 
-function insyncProblem (config: Config, replicas: number): string | undefined {
+/** Brokers below {@link compactionLevel} would wait for more replicas than exist, and reject every write. */
+export function insyncProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
   const insync = Number(config['min.insync.replicas'] ?? 1)
   if (insync <= replicas) return undefined
-  return `min.insync.replicas is ${insync}, and the topic has ${replicas} ${
-    replicas === 1 ? 'replica' : 'replicas'
-  }: no write with acks=all could ever be acknowledged`
+  const setting = `min.insync.replicas=${insync} with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}`
+  return levelProblem(setting, compactionLevel, featureLevel)
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Produce, DelayedProduce and HalfPrepare: passes each batch to its partition and responds when all have replied. */
 import { noActor, type TopicImage } from '../../../actors/controller/messages.ts'
 import type { Append, Appended } from '../../../actors/partition/messages.ts'
-import { DelayProblem, delayErrorCode, delayProblemText } from '../../../base/domain/delay-problem.ts'
+import { AppendProblem, appendErrorCode, appendProblemText } from '../../../base/domain/append-problem.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { pendingLevel } from '../../../base/domain/pending-level.ts'
 import { metrics } from '../../../base/metrics/metrics.ts'
@@ -112,18 +112,19 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
 
 /**
  * Returns the codec in which the topic stores batches, or undefined to keep the producer's codec. Topics with delayed
- * messages are not recompressed, because their messages are read again when they are due.
+ * messages are not recompressed, because their messages are read again when they are due. For `uncompressed`, the
+ * partition decompresses batches itself, because they would outgrow the credit that was taken for them.
  */
 function compressionOf (topic: TopicImage | undefined): string | undefined {
   const type = topic?.config['compression.type']
-  return type === 'producer' || topic?.config['ringmq.delay'] === 'true' ? undefined : type
+  return type === 'producer' || type === 'uncompressed' || topic?.config['ringmq.delay'] === 'true' ? undefined : type
 }
 
-function describeProblem (problem: DelayProblem, badRecord: number, result: Result): void {
-  const message = delayProblemText(problem)
+function describeProblem (problem: AppendProblem, badRecords: readonly number[], result: Result): void {
+  const message = appendProblemText(problem)
   result.errorMessage = message
-  result.badRecord = badRecord
-  if (badRecord >= 0) result.recordErrors = [{ batchIndex: badRecord, message }]
+  result.badRecord = badRecords[0] ?? -1
+  result.recordErrors = badRecords.map(batchIndex => ({ batchIndex, message }))
 }
 
 class ProduceRequest implements Requester {
@@ -175,9 +176,9 @@ class ProduceRequest implements Requester {
     const { delays, prepares } = this.#use
     const isOwn = delays || prepares
     const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
-      ? DelayProblem.featureLevel
-      : DelayProblem.none
-    let rejection = problem === DelayProblem.none ? ErrorCode.NONE : delayErrorCode(problem)
+      ? AppendProblem.featureLevel
+      : AppendProblem.none
+    let rejection = problem === AppendProblem.none ? ErrorCode.NONE : appendErrorCode(problem)
     if (acks < -1 || acks > 1) rejection = ErrorCode.INVALID_REQUIRED_ACKS
     else if (!this.#exchange.api.serves(this.#exchange.version)) rejection = ErrorCode.UNSUPPORTED_VERSION
     // Without `transaction`, the partition rejects transactional batches.
@@ -205,7 +206,7 @@ class ProduceRequest implements Requester {
         } else if (rejection !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
           this.#context.gateway.release(target.actor, records.length)
           result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
-          if (problem !== DelayProblem.none) describeProblem(problem, -1, result)
+          if (problem !== AppendProblem.none) describeProblem(problem, none, result)
         } else {
           this.#open++
           const stored = compression === undefined
@@ -237,7 +238,7 @@ class ProduceRequest implements Requester {
       result.logAppendTimeMs = appended.logAppendTimeMs
       result.logStartOffset = appended.logStartOffset
       if (this.#request.countsDuplicates) result.duplicateCount = appended.duplicateCount ?? 0
-      if (appended.problem) describeProblem(appended.problem, appended.badRecord ?? -1, result)
+      if (appended.problem) describeProblem(appended.problem, appended.badRecords ?? none, result)
     } else {
       result.errorCode = undeliverableCode(reply as Undeliverable)
     }

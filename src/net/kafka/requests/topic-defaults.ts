@@ -1,10 +1,19 @@
 /** The default settings of topics that clients create. The controller creates internal topics without them. */
+import { hasCleanupPolicy } from '../../../base/config/topic-config.ts'
 import { dedupLevel } from '../../../base/versions.ts'
 import type { RequestContext } from '../request-context.ts'
 
-const none: Readonly<Record<string, string>> = {}
+type Settings = Readonly<Record<string, string>>
+
+const none: Settings = {}
 
 /** Returns no defaults at a lower feature level, where the controller may be a version that rejects these settings. */
-export function topicDefaults ({ options, metadata }: RequestContext): Readonly<Record<string, string>> {
+export function topicDefaults ({ options, metadata }: RequestContext): Settings {
   return metadata.cluster.featureLevel < dedupLevel ? none : options.topicDefaults ?? none
+}
+
+/** Adds the defaults to a new topic's own settings. A compacted topic is never deduplicated by default. */
+export function withDefaults (own: Settings, defaults: Settings): Settings {
+  const { 'ringmq.dedup': _dedup, ...others } = defaults
+  return { ...hasCleanupPolicy(own, 'compact') ? others : defaults, ...own }
 }

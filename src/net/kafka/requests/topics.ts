@@ -19,7 +19,7 @@ import type { RequestContext } from '../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from './ask-controller.ts'
 import { topicDescriber } from './configs.ts'
 import { repeated } from './distinct.ts'
-import { topicDefaults } from './topic-defaults.ts'
+import { topicDefaults, withDefaults } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
 
@@ -91,10 +91,10 @@ function topicRequest (
     replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
     // MessagePack, which carries the request to the controller's thread, rejects the key `__proto__`. Renamed, it is
     // rejected as an unknown setting.
-    config: {
-      ...defaults,
-      ...Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!]))
-    },
+    config: withDefaults(
+      Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!])),
+      defaults
+    ),
     assignments: isManual ? byIndex.map(({ brokerIds }) => brokerIds as NodeId[]) : null
   }
 }

@@ -15,7 +15,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import { dedupLevel } from '../../../../src/base/versions.ts'
+import { compactionLevel, dedupLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
@@ -148,7 +148,10 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
   t.match(alter([['retention.ms', 'append', '7']]), { problem: /is not a list/ })
   t.match(alter([['nothing', 'append', '7']]), { problem: /is not a list/ })
   t.match(alter([['retention.ms', 'set', '7'], ['retention.ms', 'set', '8']]), { problem: /twice/ })
-  t.match(configProblem({ 'min.insync.replicas': '2' }, { replicas: 1, featureLevel: 1 }), /1 replica:/)
+  t.match(
+    configProblem({ 'min.insync.replicas': '2' }, { replicas: 1, featureLevel: 1 }),
+    /with 1 replica needs feature level 9/
+  )
   t.equal(configProblem({ 'min.insync.replicas': '2' }, { replicas: 2, featureLevel: 1 }), undefined)
   t.strictSame(newConfig({ 'retention.ms': ' +0500 ', 'segment.ms': '9223372036854775807' }), {
     config: { 'retention.ms': '500', 'segment.ms': '9223372036854775807' },
@@ -199,6 +202,43 @@ t.test('messages can be left out where every broker knows how replicas remember 
   )
   t.equal(problem('off', dedupLevel - 1), undefined)
   t.equal(problem('content', dedupLevel), undefined)
+})
+
+t.test('settings that earlier versions would misread need the feature level of compaction', async t => {
+  for (
+    const [name, value] of [
+      ['cleanup.policy', 'compact'],
+      ['cleanup.policy', 'delete,compact'],
+      ['message.timestamp.type', 'LogAppendTime'],
+      ['compression.type', 'uncompressed'],
+      ['min.insync.replicas', '2']
+    ] as const
+  ) {
+    const problem = (featureLevel: number) => configProblem({ [name]: value }, { replicas: 1, featureLevel })
+    t.match(
+      problem(compactionLevel - 1),
+      new RegExp(`^${name}=.* needs feature level 9, and the cluster is at level 8`)
+    )
+    t.equal(problem(compactionLevel), undefined, `${name}=${value}`)
+  }
+})
+
+t.test('compaction excludes delays and deduplication, whichever is set first', async t => {
+  const alter = (before: Record<string, string>, changes: Record<string, string>) =>
+    alteredConfig(
+      before,
+      { replace: false, changes: Object.entries(changes).map(([name, value]) => ({ name, operation: 'set', value })) },
+      { replicas: 1, featureLevel: compactionLevel }
+    ).problem
+  const compact = { 'cleanup.policy': 'compact' }
+  for (const [name, on, off] of [['ringmq.delay', 'true', 'false'], ['ringmq.dedup', 'id', 'off']] as const) {
+    const reason = new RegExp(`^${name} and cleanup.policy=compact exclude each other`)
+    t.match(alter({ [name]: on }, compact), reason)
+    t.match(alter(compact, { [name]: on }), reason)
+    t.equal(alter({ [name]: on }, { ...compact, [name]: off }), undefined, 'one request can exchange them')
+  }
+  t.match(alter({ 'max.compaction.lag.ms': '5' }, { 'min.compaction.lag.ms': '6' }), /is 6, which is above max/)
+  t.equal(alter({ 'max.compaction.lag.ms': '5' }, { 'min.compaction.lag.ms': '5' }), undefined)
 })
 
 t.test('settings that are lists grow and shrink', async t => {

@@ -1,7 +1,7 @@
 /** The delayed message APIs: the requests to partitions and the responses to clients. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { DelayProblem, delayErrorCode, delayProblemText } from '../../../../src/base/domain/delay-problem.ts'
+import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../src/base/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { pendingLevel } from '../../../../src/base/domain/pending-level.ts'
 import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
@@ -78,7 +78,7 @@ t.test('a batch with delays is an append that says so; one without is not', asyn
 })
 
 t.test('what is wrong with a delayed message is told in words, by Produce too', async t => {
-  const problem = DelayProblem.ownIdTaken
+  const problem = AppendProblem.ownIdTaken
   const kit = await NetworkKit.open(t, {
     cluster,
     react: ({ replyTo, correlation }: AnyMessage, out) => {
@@ -87,9 +87,9 @@ t.test('what is wrong with a delayed message is told in words, by Produce too', 
         {
           kind: 'appended',
           correlation,
-          errorCode: delayErrorCode(problem),
+          errorCode: appendErrorCode(problem),
           problem,
-          badRecord: 4,
+          badRecords: [4],
           baseOffset: -1,
           logAppendTimeMs: -1,
           logStartOffset: 0
@@ -98,7 +98,7 @@ t.test('what is wrong with a delayed message is told in words, by Produce too', 
     }
   })
   const client = await kit.connect(t)
-  const errorMessage = delayProblemText(problem)
+  const errorMessage = appendProblemText(problem)
   const expected = { errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage, baseOffset: -1 }
   t.match(
     await client.call(delayedProduce, 0, {

@@ -1,10 +1,10 @@
 /**
- * The reasons for rejecting a batch with delayed messages. Actors pass the number; the client gets a Kafka error code
- * and a message.
+ * The reasons for rejecting a batch that an error code alone would not explain. Actors pass the number; the client gets
+ * a Kafka error code and a message.
  */
 import { ErrorCode } from './error-code.ts'
 
-export const DelayProblem = {
+export const AppendProblem = {
   none: 0,
   severalTimes: 1,
   malformed: 2,
@@ -19,9 +19,13 @@ export const DelayProblem = {
   transactionTaken: 11,
   seconds: 12,
   unknownHeader: 13,
-  halfDelayed: 14
+  halfDelayed: 14,
+  pendingCompacted: 15,
+  keyMissing: 16,
+  tooLargeToCompact: 17,
+  tooLargeUncompressed: 18
 } as const
-export type DelayProblem = typeof DelayProblem[keyof typeof DelayProblem]
+export type AppendProblem = typeof AppendProblem[keyof typeof AppendProblem]
 
 /** The error code and message of each problem, indexed by its number. */
 const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
@@ -64,9 +68,31 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     'a message has an unknown header that begins with ringmq-delay or ringmq-deliver; ' +
     'the known ones are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id'
   ],
-  [ErrorCode.INVALID_RECORD, 'a half message cannot be delayed: consumers get it when it is committed']
+  [ErrorCode.INVALID_RECORD, 'a half message cannot be delayed: consumers get it when it is committed'],
+  [ErrorCode.POLICY_VIOLATION, 'a topic with cleanup.policy=compact accepts no delayed or half messages'],
+  [ErrorCode.INVALID_RECORD, 'a topic with cleanup.policy=compact accepts no message without a key'],
+  [ErrorCode.MESSAGE_TOO_LARGE, 'a topic with cleanup.policy=compact accepts at most 16 MiB in a decompressed batch'],
+  [
+    ErrorCode.MESSAGE_TOO_LARGE,
+    'a topic with compression.type=uncompressed accepts no batch that decompresses to more than max.message.bytes ' +
+    'or 16 MiB'
+  ]
 ]
 
-export const delayErrorCode = (problem: DelayProblem): ErrorCode => problems[problem]![0]
+/** A rejected batch. */
+export interface AppendRejection {
+  readonly errorCode: ErrorCode
+  readonly problem: AppendProblem
+  /** The indexes in the batch of the records that have the problem. Empty if the batch as a whole is at fault. */
+  readonly badRecords: readonly number[]
+}
 
-export const delayProblemText = (problem: DelayProblem): string => problems[problem]![1]
+export const appendRejection = (problem: AppendProblem, badRecords: readonly number[] = []): AppendRejection => ({
+  errorCode: appendErrorCode(problem),
+  problem,
+  badRecords
+})
+
+export const appendErrorCode = (problem: AppendProblem): ErrorCode => problems[problem]![0]
+
+export const appendProblemText = (problem: AppendProblem): string => problems[problem]![1]
