@@ -13,8 +13,6 @@ import { type Finished, runProgram, Server } from '../process-stats.ts'
 export const kafkaVersion = '4.3.1'
 /** On a machine that does much else. */
 const startsWithinMs = 300_000
-const root = join(peersRoot, 'kafka')
-const libraries = join(root, 'lib')
 
 const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -35,6 +33,13 @@ const logging = `<Configuration status="error">
 
 /** Returns the class path of Kafka's server and tools, fetched by Maven into .peers/kafka/lib at the first call. */
 export async function kafkaClasspath (): Promise<string> {
+  return await mavenClasspath('kafka', pom)
+}
+
+/** Returns the class path of a pom's dependencies, which Maven fetches into .peers/NAME/lib when the pom is new. */
+export async function mavenClasspath (name: string, pom: string): Promise<string> {
+  const root = join(peersRoot, name)
+  const libraries = join(root, 'lib')
   const mark = join(libraries, 'complete')
   if (!existsSync(mark) || readFileSync(mark, 'utf8') !== pom) {
     rmSync(libraries, { recursive: true, force: true })
@@ -122,7 +127,19 @@ export interface KafkaOptions {
    * table write tens of GB.
    */
   readonly settings?: readonly string[]
+  /** The JVM's flags, apart from the heap size. By default those of Kafka's own start script. */
+  readonly javaFlags?: readonly string[]
 }
+
+const startScriptFlags = [
+  '-server',
+  '-XX:+UseG1GC',
+  '-XX:MaxGCPauseMillis=20',
+  '-XX:InitiatingHeapOccupancyPercent=35',
+  '-XX:+ExplicitGCInvokesConcurrent',
+  '-XX:MaxInlineLevel=15',
+  '-Djava.awt.headless=true'
+]
 
 /**
  * Starts one KRaft node on the loopback; the first start in `dataDir` formats it.
@@ -130,7 +147,12 @@ export interface KafkaOptions {
  */
 export async function startKafka (
   dataDir: string,
-  { answers = accepts, heapMegabytes = 1024, settings = ['log.segment.delete.delay.ms=1000'] }: KafkaOptions = {}
+  {
+    answers = accepts,
+    heapMegabytes = 1024,
+    settings = ['log.segment.delete.delay.ms=1000'],
+    javaFlags = startScriptFlags
+  }: KafkaOptions = {}
 ): Promise<KafkaNode> {
   const classpath = await kafkaClasspath()
   const [port, controllerPort] = [await freePort(), await freePort()]
@@ -173,17 +195,10 @@ export async function startKafka (
     {
       name: 'kafka',
       command: 'java',
-      // The flags of Kafka's own start script.
       args: [
         `-Xmx${heapMegabytes}m`,
         `-Xms${heapMegabytes}m`,
-        '-server',
-        '-XX:+UseG1GC',
-        '-XX:MaxGCPauseMillis=20',
-        '-XX:InitiatingHeapOccupancyPercent=35',
-        '-XX:+ExplicitGCInvokesConcurrent',
-        '-XX:MaxInlineLevel=15',
-        '-Djava.awt.headless=true',
+        ...javaFlags,
         '-cp',
         classpath,
         kafkaTool.broker,

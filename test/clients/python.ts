@@ -9,9 +9,7 @@ import type { Client, Target } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, toJsonLines } from './line-process.ts'
 
 const source = join(import.meta.dirname, 'python')
-const requirements = join(source, 'requirements.txt')
-const environment = join(peersRoot, 'python')
-export const interpreter = join(environment, 'bin', 'python')
+export const interpreter = join(peersRoot, 'python', 'bin', 'python')
 const env = { PYTHONDONTWRITEBYTECODE: '1', PYTHONIOENCODING: 'utf-8' }
 const withinMs = 120_000
 
@@ -82,21 +80,24 @@ function pythonClient (name: string, program: string): Client {
   }
 }
 
-let prepared: Promise<void> | undefined
+let prepared: Promise<unknown> | undefined
 
 /** All programs share one environment. */
 export async function preparePython (): Promise<void> {
-  await (prepared ??= makeEnvironment())
+  await (prepared ??= pythonEnvironment('python', join(source, 'requirements.txt')))
 }
 
-/** Makes it anew whenever the requirements have changed. */
-async function makeEnvironment (): Promise<void> {
+/** Returns the interpreter of the environment .peers/NAME, which is created anew whenever the requirements change. */
+export async function pythonEnvironment (name: string, requirements: string): Promise<string> {
+  const environment = join(peersRoot, name)
+  const python = join(environment, 'bin', 'python')
   const mark = join(environment, 'requirements.txt')
-  if (textOf(mark) === textOf(requirements)) return
+  if (textOf(mark) === textOf(requirements)) return python
   await rm(environment, { recursive: true, force: true })
   await runProgram('python3', ['-m', 'venv', environment], { withinMs: 600_000 })
-  await runProgram(interpreter, ['-m', 'pip', 'install', '-q', '-r', requirements], { withinMs: 600_000 })
+  await runProgram(python, ['-m', 'pip', 'install', '-q', '-r', requirements], { withinMs: 600_000 })
   await copyFile(requirements, mark)
+  return python
 }
 
 function textOf (path: string): string | undefined {

@@ -9,6 +9,8 @@ const maintenance = new URL('../../src/actors/partition/maintenance.ts', import.
 registerHooks({
   load (url, context, nextLoad) {
     const loaded = nextLoad(url, context)
-    return url === maintenance ? { ...loaded, source: `${String(loaded.source)}\nretentionPace.checkMs = 1000` } : loaded
+    return url === maintenance
+      ? { ...loaded, source: `${String(loaded.source)}\nretentionPace.checkMs = 1000` }
+      : loaded
   }
 })

@@ -1,0 +1,137 @@
+/** What a trial runs on: three brokers, a client, a folder, and the programs and loops that end with the trial. */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
+import { RingMQ } from '../../src/client/index.ts'
+import { Cluster } from '../cluster/cluster.ts'
+import { openNetwork } from '../cluster/network.ts'
+
+export interface Size {
+  /** The SIGKILLs of brokers and programs together. */
+  readonly kills: number
+  /** The workers of Kafka Connect. */
+  readonly workers: number
+  readonly seed: number
+}
+
+/** Only what hangs takes this long, even on a busy machine. */
+export const waitMsMax = 240_000
+const pollMs = 200
+const frequentChecks = new URL('../cluster/frequent-checks.ts', import.meta.url).href
+
+export class Rig {
+  readonly size: Size
+  readonly folder: string
+  readonly cluster: Cluster
+  readonly client: RingMQ
+  readonly #random: RandomSource
+  readonly #cleanups: Array<() => Promise<unknown>> = []
+  #failure: unknown
+
+  private constructor (size: Size, folder: string, cluster: Cluster) {
+    this.size = size
+    this.folder = folder
+    this.cluster = cluster
+    this.client = this.connect(this.brokers)
+    this.#random = seededRandom(size.seed)
+  }
+
+  /** Runs a trial on a new rig. If it fails, the folder is kept with the data and all logs, and the error names it. */
+  static async run<T> (size: Size, trial: (rig: Rig) => Promise<T>): Promise<T> {
+    const folder = await mkdtemp(join(tmpdir(), 'ringmq-ecosystem-'))
+    const cluster = await Cluster.start({
+      network: await openNetwork('plain', 3),
+      folder,
+      flags: ['--threads', '1', '--default-replication-factor', '3'],
+      each: () => ({ env: { NODE_OPTIONS: `--import=${frequentChecks}` } })
+    })
+    const rig = new Rig(size, folder, cluster)
+    let result: T
+    try {
+      result = await trial(rig)
+      if (rig.#failure !== undefined) throw rig.#failure
+    } catch (cause) {
+      await writeFile(join(folder, 'brokers.log'), cluster.withLogs(cause).message)
+      throw new Error(`the trial failed; its data and logs are in ${folder}`, { cause })
+    } finally {
+      for (const cleanup of rig.#cleanups.toReversed()) await cleanup()
+      await cluster.close()
+    }
+    await rm(folder, { recursive: true })
+    return result
+  }
+
+  /** The value of `bootstrap.servers`. */
+  get brokers (): string {
+    return this.cluster.addresses.join()
+  }
+
+  /** Returns a client whose calls outlast every outage of a trial. */
+  connect (brokers: string): RingMQ {
+    const client = new RingMQ({ brokers, timeoutMs: waitMsMax })
+    this.atEnd(async () => await client.close({ timeout: 1000 }))
+    return client
+  }
+
+  atEnd (cleanup: () => Promise<unknown>): void {
+    this.#cleanups.push(cleanup)
+  }
+
+  /** Returns a random whole number below `end`. */
+  below (end: number): number {
+    return this.#random.uint32() % end
+  }
+
+  /** Reports a failure of background work, which ends the current wait and the trial. */
+  fail (error: unknown): void {
+    this.#failure ??= error
+  }
+
+  /** Waits until `check` passes. @throws its last error after {@link waitMsMax}, or a failure of background work */
+  async eventually<T> (check: () => T | Promise<T>): Promise<T> {
+    const end = performance.now() + waitMsMax
+    while (this.#failure === undefined) {
+      try {
+        return await check()
+      } catch (error) {
+        if (performance.now() > end) throw error
+      }
+      await sleep(pollMs)
+    }
+    throw this.#failure
+  }
+
+  /** Waits until a count has grown by `amount`. */
+  async grows (what: string, count: () => number, amount: number): Promise<void> {
+    const goal = count() + amount
+    await this.eventually(() => {
+      if (count() < goal) throw new Error(`${what}: ${count()}, and ${goal} were expected`)
+    })
+  }
+
+  /** Kills a random broker, waits for `meanwhile`, and starts the broker again. */
+  async killBroker (meanwhile: () => Promise<void>): Promise<void> {
+    const index = this.below(this.cluster.nodes.length)
+    await this.cluster.kill(index)
+    await meanwhile()
+    await this.cluster.start(index)
+    await this.cluster.isWhole(waitMsMax)
+  }
+
+  /** Kills a broker and restarts the program in turn. After each fault the program must make progress. */
+  async killInTurn (
+    { kills = this.size.kills, restart, progress }: {
+      kills?: number
+      restart: () => Promise<void>
+      progress: () => Promise<void>
+    }
+  ): Promise<void> {
+    for (let kill = 0; kill < kills; kill++) {
+      if (kill % 2 === 0) await this.killBroker(progress)
+      else await restart()
+      await progress()
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * The guide's word count in Kafka Streams, with exactly_once_v2, while brokers and the application are killed. Every
+ * line has a word that only a few lines share, so most counts rest in old segments of the changelog. At the end the
+ * application loses its state once more and counts every word again, which checks each restored count.
+ */
+import assert from 'node:assert/strict'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { runProgram } from '../../bench/process-stats.ts'
+import { CompactedTopic } from './compacted-topic.ts'
+import { ecosystemClasspath, examples, frugalFlags, startJava } from './java.ts'
+import { type Rig, waitMsMax } from './rig.ts'
+import { feed } from './traffic.ts'
+import { WordCounts } from './word-counts.ts'
+
+const partitions = 3
+const commonWords = 50
+const linesPerRareWord = 5
+/** The state folder is wiped at the first restart, and then at every third. */
+const restartsPerWipe = 3
+
+export async function streams (rig: Rig): Promise<string> {
+  const { client, folder, size: { kills } } = rig
+  const source = join(examples, 'WordCount.java')
+  const javacFlags = frugalFlags.map(flag => `-J${flag}`)
+  await runProgram('javac', [...javacFlags, '-cp', await ecosystemClasspath(), '-d', folder, source], {
+    withinMs: waitMsMax
+  })
+  await client.admin().createTopic({ name: 'lines', partitions })
+  await client.admin().createTopic({ name: 'word-counts', partitions, config: { 'cleanup.policy': 'compact' } })
+  await CompactedTopic.open(rig, 'word-counts')
+
+  const counts = new WordCounts(rig, 'word-counts')
+  const send = async (words: readonly string[], partition: number): Promise<void> => {
+    counts.expect(words)
+    await client.producer().send({ topic: 'lines', partition, value: words.join(' ') })
+  }
+  const stopFeed = feed(rig, async line => {
+    const common = Array.from({ length: 9 }, () => `common-${rig.below(commonWords)}`)
+    await send([...common, `rare-${Math.floor(line / linesPerRareWord)}`], line % partitions)
+  })
+
+  const state = join(folder, 'state')
+  const application = await startJava(rig, {
+    name: 'word-count',
+    main: 'WordCount',
+    example: 'word-count.properties',
+    overrides: {
+      'bootstrap.servers': rig.brokers,
+      'state.dir': state,
+      // A static member takes over from its killed predecessor without waiting for the session to expire.
+      'group.instance.id': 'only',
+      // Without a cache, every word is written to the changelog and to the output.
+      'statestore.cache.max.bytes': 0
+    }
+  })
+  const changelog = await CompactedTopic.open(rig, 'word-count-counts-changelog')
+  let restarts = 0
+  let wipes = 0
+  const restart = async (wipe = restarts++ % restartsPerWipe === 0): Promise<void> => {
+    await application.stop('SIGKILL')
+    if (wipe) {
+      await rm(state, { recursive: true })
+      wipes++
+    }
+    application.start()
+  }
+
+  const purgePoints = new Set<number>()
+  const progress = async (): Promise<void> => {
+    await counts.overtake()
+    purgePoints.add(await changelog.purgeProgress())
+  }
+  await progress()
+  await rig.killInTurn({ restart, progress })
+  const purges = purgePoints.size - 1
+  assert.ok(purges >= Math.floor(kills / 4), `markers were purged only ${purges} times during ${kills} kills`)
+
+  await changelog.becomesClean()
+  await stopFeed()
+  await counts.areExact()
+  await restart(true)
+  for (let partition = 0; partition < partitions; partition++) await send(counts.words, partition)
+  await counts.areExact()
+  return `exact counts of ${counts.total} words, ${counts.words.length} distinct, after ${kills} kills and ` +
+    `${wipes} wipes; purging was seen ${purges} times between kills, and every replica ended clean`
+}
