@@ -28,8 +28,9 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
 /** @param topic  the topic's own settings, which override the broker's */
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
   const keepsAll = !hasCleanupPolicy(topic, 'delete')
+  const isCompacted = hasCleanupPolicy(topic, 'compact')
   // Only closed segments are compacted, so the maximum lag also limits how long a segment stays open.
-  const lagMsMax = hasCleanupPolicy(topic, 'compact') ? number(config, topic, 'max.compaction.lag.ms') : Infinity
+  const lagMsMax = isCompacted ? number(config, topic, 'max.compaction.lag.ms') : Infinity
   const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
   return {
     ...flushing(config, topic),
@@ -37,7 +38,8 @@ export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig 
     segmentMs: Math.min(number(config, topic, 'segment.ms'), lagMsMax),
     indexIntervalBytes: Math.max(indexIntervalBytesMin, number(config, topic, 'index.interval.bytes')),
     retentionMs: keepsAll ? -1 : number(config, topic, 'retention.ms'),
-    retentionBytes: keepsAll ? -1 : number(config, topic, 'retention.bytes')
+    retentionBytes: keepsAll ? -1 : number(config, topic, 'retention.bytes'),
+    isCompacted
   }
 }
 

@@ -7,15 +7,45 @@
  * ```
  * Only the newest runs since the log was opened are known, and all other batches count as visible. That errs on the
  * safe side: the reader gets a filler at once, whereas the opposite error would make it wait although a record is
- * available.
+ * available. The log of a compacted topic also loads its last runs when it is opened, because its clients are told the
+ * visible end as the end offset.
  */
 import type { Offset } from '../base/domain/ids.ts'
+import type { Disk } from '../disk/disk.ts'
+import { baseOffsetOf, isHidden, nextOffsetOf } from '../record/record-batch.ts'
+import { walkLog } from './replay.ts'
+import type { Segment } from './segment.ts'
 
 const runsMax = 64
+/** How far below the high watermark {@link HiddenRuns.load} searches. An election or a compaction takes one offset. */
+const loadedOffsetsMax = 4 ** 8
 
 export class HiddenRuns {
   /** Ascending (start, end) pairs with exclusive ends. */
   readonly #runs: number[] = []
+
+  /**
+   * Reads the runs from the last visible batch below the high watermark on. Batches can only be read forwards, so each
+   * attempt starts further back.
+   *
+   * @throws if a read fails
+   */
+  static async load (
+    disk: Disk,
+    directory: string,
+    segments: readonly Segment[],
+    highWatermark: Offset
+  ): Promise<HiddenRuns> {
+    const first = segments[0]!.base
+    for (let back = 4;; back *= 4) {
+      const from = Math.max(first, highWatermark - back) as Offset
+      const runs = new HiddenRuns()
+      await walkLog(disk, directory, segments, from, batch => {
+        if (isHidden(batch, 0)) runs.add(baseOffsetOf(batch, 0) as Offset, nextOffsetOf(batch, 0) as Offset)
+      })
+      if (runs.visibleEnd(highWatermark) > from || from === first || back === loadedOffsetsMax) return runs
+    }
+  }
 
   /** Records that a hidden batch was appended. */
   add (baseOffset: Offset, endOffset: Offset): void {

@@ -19,6 +19,8 @@ export interface LogConfig {
   readonly retentionMs: number
   /** -1 means no size limit. */
   readonly retentionBytes: number
+  /** Whether the topic is compacted. Its log must then know its last visible batch from the moment it is opened. */
+  readonly isCompacted: boolean
 }
 
 export const defaultLogConfig: LogConfig = {
@@ -28,5 +30,6 @@ export const defaultLogConfig: LogConfig = {
   segmentMs: 7 * 24 * 3600 * 1000,
   indexIntervalBytes: 16384,
   retentionMs: 7 * 24 * 3600 * 1000,
-  retentionBytes: -1
+  retentionBytes: -1,
+  isCompacted: false
 }

@@ -73,7 +73,7 @@ export class Log extends ReadableLog implements Effect {
   /** The last segment, which receives appends. Its file may not exist yet. */
   #active: Segment
   #logEndOffset: Offset
-  readonly #hidden = new HiddenRuns()
+  #hidden = new HiddenRuns()
   #unflushedBytes = 0
   #rejection: LogRejection | undefined
   /** The kind of operation that has exclusive use of the newest file. */
@@ -113,6 +113,9 @@ export class Log extends ReadableLog implements Effect {
     if ('damage' in opened) return { state: 'damaged', damage: opened.damage }
     const { files, recovered } = opened
     const log = new Log(options, files, recovered.logStartOffset)
+    if (options.config.isCompacted) {
+      log.#hidden = await HiddenRuns.load(options.disk, options.directory, files.segments, files.highWatermark)
+    }
     return {
       state: 'ready',
       log,

@@ -39,12 +39,23 @@ export async function replayLog (
   // Replay even the batches below the log start. Clients no longer read them, but they may hold the group's
   // configuration.
   const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
+  await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+}
+
+/** Calls `visit` for the batch that contains `from` and for every later one. The bytes are borrowed. */
+export async function walkLog (
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  from: Offset,
+  visit: LogReplay['batch']
+): Promise<void> {
   for (const [index, segment] of segments.entries()) {
     const next = segments[index + 1]
     if (next !== undefined && next.base <= from) continue
     const start = (await findBatch(disk, directory, segment, from)).position
     await walkBatches(disk, segmentPath(directory, segment.base, 'log'), start, segment.size, (bytes, at, position) => {
-      replay.batch(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
+      visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
       return true
     })
   }

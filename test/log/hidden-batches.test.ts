@@ -1,4 +1,5 @@
 /** Clients read past the hidden batches in a log, and never receive them. */
+import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
@@ -191,3 +192,26 @@ for (const [name, batchesOf] of withoutMessages) {
     await host.log.close()
   })
 }
+
+t.test('a compacted log knows its visible end after a restart, wherever its uncommitted part is cut', async () =>
+  await fc.assert(
+    fc.asyncProperty(steps, fc.nat(), async (steps, committed) => {
+      const config = { isCompacted: true, segmentBytesMax: 9000, indexIntervalBytes: 500 }
+      const input = { directory, disk: new FaultyDisk(), config }
+      let host = await LogHost.open(input)
+      const ends = [{ end: 0 as Offset, visibleEnd: 0 }]
+      for (const { kind, offsets, bytes } of steps) {
+        host.append(kinds[kind](offsets, bytes))
+        const end = host.log.logEndOffset
+        ends.push({ end, visibleEnd: kind === 'hidden' ? ends.at(-1)!.visibleEnd : end })
+        if (ends.length === 1 + committed % (steps.length + 1)) await host.flush()
+      }
+      host.log.flush(host)
+      await host.settle(() => host.log.unflushedBytes === 0)
+      await host.log.close()
+      host = await LogHost.open(input)
+      const possible = ends.filter(({ end }) => end >= host.log.highWatermark)
+      assert.deepEqual(possible.map(({ end }) => ({ end, visibleEnd: host.log.visibleEnd(end) })), possible)
+      await host.log.close()
+    })
+  ))

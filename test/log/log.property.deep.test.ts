@@ -122,7 +122,8 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
     flushIntervalMs: 5,
     retentionMs: -1,
     retentionBytes: 9000,
-    segmentMs: 1e15
+    segmentMs: 1e15,
+    isCompacted: false
   }
   let host = await LogHost.open({ directory, disk, pool, config, bootId: 'boot1' })
   let reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: 65536 })

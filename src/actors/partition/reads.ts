@@ -47,6 +47,15 @@ export class Reads {
   }
 
   /**
+   * Returns the end offset that clients are told. In a compacted topic it excludes trailing hidden batches, such as
+   * those of elections and compactions: to restore a table, Faust waits for a record just below the end offset.
+   */
+  #reportedEnd (end: Offset): Offset {
+    const { log } = this.#replica
+    return log.config.isCompacted ? Math.max(log.visibleEnd(end), Math.min(this.#start, end)) as Offset : end
+  }
+
+  /**
    * Returns the limit for read-committed consumers, at most `end`: the first offset of the oldest undecided
    * transaction.
    */
@@ -121,7 +130,7 @@ export class Reads {
    */
   respondToFetch (fetch: Fetch, out: Outbox, confirmed = false): void {
     const { log, readable } = this.#replica
-    const highWatermark = this.end
+    const highWatermark = this.#reportedEnd(this.end)
     const lastStableOffset = this.#lastStableOffset(highWatermark)
     const logStartOffset = this.#start
     const { replyTo, correlation, offset } = fetch
@@ -203,7 +212,8 @@ export class Reads {
     // A new leader's high watermark may be lower than one that its predecessor reported, so the requested offset may
     // lie above it.
     if (!established) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
-    const end = committedOnly === true ? this.#lastStableOffset(highWatermark) : highWatermark
+    const reportedEnd = this.#reportedEnd(highWatermark)
+    const end = committedOnly === true ? this.#lastStableOffset(reportedEnd) : reportedEnd
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
   }

@@ -14,6 +14,7 @@ const requested = { replyTo: 1 as ActorId, correlation: 1 }
 function kit (change: Record<string, unknown> = {}, state = new PartitionState()) {
   const replies: Array<Record<string, unknown>> = []
   const log = {
+    config: { isCompacted: false },
     logStartOffset: 10,
     logEndOffset: 100,
     lastTerm: 6,
