@@ -30,11 +30,14 @@ const kinds: Readonly<Record<number, string>> = {
   [ControlType.leaderChange]: 'leader-change',
   [ControlType.configuration]: 'configuration',
   [ControlType.logStart]: 'log-start',
+  [ControlType.compaction]: 'compaction',
   [ControlType.put]: 'pending-put',
   [ControlType.deliver]: 'pending-deliver',
   [ControlType.change]: 'pending-change',
   [ControlType.end]: 'pending-end',
-  [ControlType.relocated]: 'pending-carried'
+  [ControlType.relocated]: 'pending-carried',
+  [ControlType.repeated]: 'repeated',
+  [ControlType.gap]: 'gap'
 }
 
 export interface BatchShape {

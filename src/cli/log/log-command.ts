@@ -3,6 +3,7 @@ import { statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type Disk, RealDisk } from '../../disk/disk.ts'
 import { type LogPoint, readCheckpoint } from '../../log/checkpoint.ts'
+import { cleanedName, neverCleaned, readCleaned } from '../../log/cleaned-file.ts'
 import { offsetOfName, segmentPath } from '../../log/segment.ts'
 import { LogReport, type ReportFlags } from './log-report.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -27,6 +28,10 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
       continue
     }
     report.begin(file)
+    if (end !== undefined && base < end && bases.includes(end)) {
+      report.note('compaction has merged this file into an earlier one; the broker removes it')
+      continue
+    }
     if (end !== undefined && end !== base) report.damage(`offsets ${end} to ${base - 1} are missing before this file`)
     if (durable?.segmentBase === base && file.size < durable.segmentSize) {
       report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
@@ -37,11 +42,22 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
   if (chosen === bases && durable !== undefined && durable.segmentBase > bases.at(-1)!) {
     report.damage(`the file that begins with offset ${durable.segmentBase} is missing`)
   }
+  if (chosen === bases) await reportCleaned(disk, directory, report)
   await report.flush()
   printResult(flags, report.summary)
   if (report.damages > 0) {
     throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
   }
+}
+
+async function reportCleaned (disk: Disk, directory: string, report: LogReport): Promise<void> {
+  const path = join(directory, cleanedName)
+  const status = await disk.stat(path)
+  if (status === undefined) return
+  report.begin({ path, size: status.size })
+  const cleaned = await readCleaned(disk, directory)
+  if (cleaned === neverCleaned) report.note('the file is invalid, so the broker compacts the log from its start')
+  else report.cleaned(cleaned)
 }
 
 interface Segments {
@@ -85,7 +101,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   return { directory, durable, bases, chosen: [base] }
 }
 
-/** Returns undefined if retention has deleted the segment since it was listed. */
+/** Returns undefined if the broker has deleted the segment since it was listed. */
 async function fileOf (
   disk: Disk,
   directory: string,
@@ -97,5 +113,11 @@ async function fileOf (
   const status = await disk.stat(path)
   if (status === undefined) return undefined
   const [openBase, openSize] = durable === undefined ? [newest, 0] : [durable.segmentBase, durable.segmentSize]
-  return { path, base, size: status.size, openFrom: base < openBase ? Infinity : base === openBase ? openSize : 0 }
+  return {
+    path,
+    base,
+    id: status.id,
+    size: status.size,
+    openFrom: base < openBase ? Infinity : base === openBase ? openSize : 0
+  }
 }

@@ -1,6 +1,7 @@
 /** Prints the batches and the damage that `log inspect` finds. */
 import { formatBytes } from '../../base/text/units.ts'
-import { shapeAsText, shapeOf } from './batch-view.ts'
+import type { Cleaned } from '../../log/cleaned-file.ts'
+import { shapeAsText, shapeOf, timeAsText } from './batch-view.ts'
 import type { BatchVisitor, SegmentFile } from './segment-walk.ts'
 import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
 import { plural } from '../terminal/table.ts'
@@ -35,7 +36,7 @@ export class LogReport implements BatchVisitor {
     }`
   }
 
-  begin ({ path, size }: SegmentFile): void {
+  begin ({ path, size }: Pick<SegmentFile, 'path' | 'size'>): void {
     this.#file = path
     if (!this.#isJson) this.#print(`${path}  ${formatBytes(size)}`)
   }
@@ -54,13 +55,31 @@ export class LogReport implements BatchVisitor {
 
   unreadable (position: number, reason: string, isDamage: boolean): void {
     if (isDamage) this.damage(reason, position)
-    else {
-      this.#print(
-        this.#isJson
-          ? JSON.stringify({ file: this.#file, position, note: reason })
-          : `  note: at ${position}: ${reason}`
-      )
-    }
+    else this.note(reason, position)
+  }
+
+  /** Prints something unusual that is not damage. */
+  note (text: string, position?: number): void {
+    this.#print(
+      this.#isJson
+        ? JSON.stringify({ file: this.#file, position, note: text })
+        : `  note: ${position === undefined ? '' : `at ${position}: `}${text}`
+    )
+  }
+
+  /** Prints how far the replica has compacted its log. */
+  cleaned (cleaned: Cleaned): void {
+    if (this.#isJson) return this.#print(JSON.stringify({ file: this.#file, ...cleaned }))
+    const { cleanEnd, agedEnd, agingEnd, agingSinceMs, purgeFrom, tombstones, edition } = cleaned
+    const parts = [
+      `compacted below ${cleanEnd}`,
+      `${plural(tombstones, 'tombstone')} kept`,
+      ...purgeFrom < cleanEnd ? [`next to purge ${purgeFrom}`] : [],
+      `aged below ${agedEnd}`,
+      ...agingEnd > agedEnd ? [`aging below ${agingEnd} since ${timeAsText(agingSinceMs)}`] : [],
+      ...edition === undefined ? [] : [`edition ${edition}`]
+    ]
+    this.#print(`  ${parts.join(', ')}`)
   }
 
   /** @param position  the position in the file; left out if the damage concerns the whole file */

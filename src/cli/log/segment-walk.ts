@@ -12,6 +12,8 @@ export interface SegmentFile {
   readonly path: string
   /** The base offset of the segment. */
   readonly base: number
+  /** The file's id, which changes when compaction replaces the file. */
+  readonly id: number
   readonly size: number
   /**
    * The position from which a broker may be writing, or may have left a torn write when it was killed. It is Infinity
@@ -37,10 +39,10 @@ export interface BatchVisitor {
 /** Apparent damage may be a write in progress, so it is read again after this time. */
 const writeMs = 100
 
-/** Returns the offset after the last batch, or undefined if damage makes that unknown. */
+/** Returns the offset after the last batch, or undefined if damage or compaction makes that unknown. */
 export async function walkSegment (
   disk: Disk,
-  { path, base, size, openFrom }: SegmentFile,
+  { path, base, id, size, openFrom }: SegmentFile,
   visitor: BatchVisitor
 ): Promise<number | undefined> {
   let position = 0
@@ -60,6 +62,10 @@ export async function walkSegment (
       return !visitor.isFull
     })
     if (!await visitor.flush()) return expected
+    if ((await disk.stat(path))?.id !== id) {
+      visitor.unreadable(position, 'the broker has replaced or removed this file meanwhile', false)
+      return undefined
+    }
     if (position > start) continue
 
     const next = await scanFile(disk, {

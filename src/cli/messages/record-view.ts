@@ -4,7 +4,9 @@ import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { printable } from '../../base/text/printable.ts'
 import { messagesIn, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { controlRecordOf } from '../../record/control-record.ts'
-import { hiddenValueAt } from '../../record/hidden-batch.ts'
+import { ControlType } from '../../record/control-types.ts'
+import { forgottenMaxOf, isGap } from '../../record/gap-batch.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import { isControl } from '../../record/record-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { timeAsText } from '../log/batch-view.ts'
@@ -48,6 +50,8 @@ function controlOf (batch: Uint8Array): object {
     const { number, coordinatorTerm } = markerOf(batch)
     return { number, coordinatorTerm }
   }
+  if (isGap(batch, 0)) return { forgottenMax: forgottenMaxOf(batch, 0) }
+  if (hiddenTypeOf(batch, 0) === ControlType.repeated) return {}
   const control = controlRecordOf(batch)
   if (control !== undefined) {
     const { type, ...fields } = control

@@ -5,13 +5,23 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   truncateSync,
   writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Offset } from '../../../src/base/domain/ids.ts'
+import { walkSegment } from '../../../src/cli/log/segment-walk.ts'
+import { RealDisk } from '../../../src/disk/disk.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
+import { neverCleaned, writeCleaned } from '../../../src/log/cleaned-file.ts'
+import { segmentPath } from '../../../src/log/segment.ts'
+import { compactionBatch } from '../../../src/record/control-record.ts'
+import { gapBatch } from '../../../src/record/gap-batch.ts'
+import { repeatedBatch } from '../../../src/record/hidden-batch.ts'
+import { nextOffsetOf, stamp } from '../../../src/record/record-batch.ts'
 import { openClient, temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { type Output, runHere } from '../in-process.ts'
@@ -128,4 +138,56 @@ t.test('damage is found, wherever it is', async t => {
     code: 0,
     stdout: /note: at \d+: half a write; the next start of the broker cuts it off\n/
   }, 'what a killed broker leaves is no damage')
+})
+
+t.test('a compacted log shows its gaps, compaction entries and progress', async t => {
+  const compacted = join(dataDir, 'compacted')
+  mkdirSync(compacted)
+  const write = (base: number, ...batches: Uint8Array[]): void => {
+    let offset = base
+    for (const batch of batches) {
+      stamp(batch, 0, offset, 1)
+      offset = nextOffsetOf(batch, 0)
+    }
+    writeFileSync(segmentPath(compacted, base, 'log'), Buffer.concat(batches))
+  }
+  const retried = batchOf(['a', 'b'], { producerId: 3, producerEpoch: 0, baseSequence: 0 })
+  write(0, gapBatch({ offset: 0, endOffset: 8, term: 1, forgottenMax: 2 }), repeatedBatch(retried))
+  write(8, retried)
+  write(10, compactionBatch({ cleanTo: 10, purgeTo: 0 }))
+  const cleaned = { ...neverCleaned, cleanEnd: 10 as Offset, agingEnd: 10 as Offset, purgeFrom: 9, tombstones: 1 }
+  await writeCleaned(new RealDisk(), compacted, cleaned)
+  const { code, stdout } = await inspect(compacted, '--records')
+  t.equal(code, 0)
+  t.match(stdout, /\n {2}0-7 +- +gap .*\n {4}\{"forgottenMax":2\}\n {2}8-9 .* repeated .* producer 3 .*\n {4}\{\}\n/)
+  t.match(stdout, /08\.log .*\n {2}note: compaction has merged this file into an earlier one/)
+  t.match(stdout, /\n {2}10 .* compaction .*\n {4}\{"cleanTo":10,"purgeTo":0\}\n/)
+  t.match(
+    stdout,
+    /cleaned .*\n {2}compacted below 10, 1 tombstone kept, next to purge 9, aged below 0, aging below 10 /
+  )
+  t.match(JSON.parse((await inspect(compacted, '--json')).stdout.trim().split('\n').at(-1)!), { cleanEnd: 10 })
+  writeFileSync(join(compacted, 'cleaned'), 'torn')
+  t.match(await inspect(compacted), { code: 0, stdout: /cleaned .*\n {2}note: the file is invalid/ })
+})
+
+t.test('a segment that compaction replaces during the walk is not reported as damaged', async t => {
+  const disk = new RealDisk()
+  const path = join(dataDir, 'replaced.log')
+  writeFileSync(path, batchOf(['x'.repeat(500)]))
+  const { id, size } = (await disk.stat(path))!
+  writeFileSync(`${path}.new`, gapBatch({ offset: 0, endOffset: 1, term: 1, forgottenMax: -1 }))
+  renameSync(`${path}.new`, path)
+  const findings: Array<[reason: string, isDamage: boolean]> = []
+  const end = await walkSegment(
+    disk,
+    { path, base: 0, id, size, openFrom: Infinity },
+    {
+      batch: () => {},
+      unreadable: (_, reason, isDamage) => findings.push([reason, isDamage]),
+      isFull: false,
+      flush: async () => true
+    }
+  )
+  t.same([end, findings], [undefined, [['the broker has replaced or removed this file meanwhile', false]]])
 })
