@@ -23,6 +23,8 @@ class Partition {
   messagesMax = Infinity
   /** It says which message is at fault. */
   namesBad = true
+  /** Whether the response names every bad message, as for missing keys, instead of the first. */
+  namesAll = false
 
   /** Stores a batch unless it is there, as the broker does. */
   append (
@@ -40,12 +42,14 @@ class Partition {
     if (check.kind === 'out-of-order') return { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, baseOffset: -1 }
     const values = valuesOf(records)
     if (values.length > this.messagesMax) return { errorCode: ErrorCode.MESSAGE_TOO_LARGE, baseOffset: -1 }
-    const bad = values.findIndex(value => value.startsWith('bad'))
-    if (bad >= 0) {
+    const bad = values.flatMap((value, batchIndex) =>
+      value.startsWith('bad') ? [{ batchIndex, message: `no ${value}` }] : []
+    )
+    if (bad.length > 0) {
       return {
         errorCode: ErrorCode.INVALID_RECORD,
         baseOffset: -1,
-        recordErrors: this.namesBad ? [{ batchIndex: bad, message: `no ${values[bad]}` }] : []
+        recordErrors: this.namesBad ? bad.slice(0, this.namesAll ? Infinity : 1) : []
       }
     }
     const baseOffset = this.values.length
@@ -210,4 +214,14 @@ t.test('without numbers nothing is sent again that may be stored', async t => {
   isLost = false
   t.equal(await send('b'), 1)
   t.same(partition.values, ['a', 'b'])
+})
+
+t.test('a run of bad messages that the broker names together fails without a request for each', async t => {
+  const { partition, send } = await open(t, () => undefined)
+  partition.namesAll = true
+  const values = ['first', ...Array.from({ length: 254 }, (_, i) => `bad ${i}`), 'last']
+  const results = await Promise.allSettled(values.map(send))
+  t.equal(results.filter(({ status }) => status === 'rejected').length, 254)
+  t.same(partition.values, ['first', 'last'])
+  t.ok(partition.batches < 200, `${partition.batches} batches were sent`)
 })
