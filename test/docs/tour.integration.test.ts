@@ -94,7 +94,7 @@ export RINGMQ_BROKER=127.0.0.1:9092 RINGMQ_BIND_PORT=9092 RINGMQ_JOBS_PORT=11300
   }
 }
 
-for (const page of ['README.md', 'docs/guides/deduplication.md']) {
+for (const page of ['README.md', 'docs/guides/compaction.md', 'docs/guides/deduplication.md']) {
   t.test(page, async t => {
     const terminal = await openTerminal(t)
     await terminal.run('ringmq broker &')
