@@ -61,6 +61,8 @@ export interface Disk {
   stat(path: string): Promise<FileStat | undefined>
   /** Atomically renames a file, or a folder with its contents. @throws ENOENT */
   rename(from: string, to: string): Promise<void>
+  /** Sets the time of a file's last write, in milliseconds since 1970. @throws ENOENT */
+  setModified(path: string, modifiedMs: number): Promise<void>
   /** Removes a file. A missing file is not an error. */
   remove(path: string): Promise<void>
   /** Removes a folder with its contents. A missing folder is not an error. */
@@ -431,6 +433,11 @@ export class RealDisk implements Disk {
 
   async rename (from: string, to: string): Promise<void> {
     await this.#rest<void>(done => fs.rename(from, to, error => done(error, undefined)))
+  }
+
+  async setModified (path: string, modifiedMs: number): Promise<void> {
+    const seconds = modifiedMs / 1000
+    await this.#rest<void>(done => fs.utimes(path, seconds, seconds, error => done(error, undefined)))
   }
 
   async remove (path: string): Promise<void> {

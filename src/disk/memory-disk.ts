@@ -64,6 +64,12 @@ export class MemoryDisk implements Disk {
     }
   }
 
+  async setModified (path: string, modifiedMs: number): Promise<void> {
+    const stored = this.#tree.get(path)
+    if (stored === undefined) throw missing(path)
+    stored.modifiedMs = modifiedMs
+  }
+
   async remove (path: string): Promise<void> {
     this.#tree.delete(path)
   }

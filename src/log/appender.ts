@@ -174,6 +174,15 @@ export class Appender implements BlockHolder {
     this.#groupLast = undefined
   }
 
+  /** Discards the blocks of the closed segments below `end`, so that reads go to their files. */
+  dropBelow (end: Offset): void {
+    for (let block = this.#first; block !== undefined && block.segmentBase < end; block = this.#first) {
+      assert(block.retired, 'the blocks of a closed segment are written')
+      this.#forgetFirst(block)
+      this.#pool.give(block)
+    }
+  }
+
   /** Discards all buffered bytes, written or not. */
   clear (): void {
     assert(this.#groupLast === undefined, 'no group is being written')

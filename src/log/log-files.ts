@@ -9,6 +9,7 @@ import type { Offset } from '../base/domain/ids.ts'
 import { type SegmentAborted, writeAborted } from './aborted-files.ts'
 import type { CheckpointState, LogPoint } from './checkpoint.ts'
 import { type Checkpointer, sameState } from './checkpointer.ts'
+import { type Cleaned, neverCleaned, writeCleaned } from './cleaned-file.ts'
 import { syncFile } from '../disk/checked-file.ts'
 import { isDiskFull, type Disk, type DiskFile } from '../disk/disk.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
@@ -16,6 +17,7 @@ import type { FlushMode } from './log-config.ts'
 import { type LogRestart, noteRestart, removeAllSegments, restartDone } from './log-restart.ts'
 import type { StateSnapshots } from './state-snapshots.ts'
 import type { RecoveredLog } from './recovery.ts'
+import type { Output } from './round.ts'
 import {
   appendIndexes,
   copyFile,
@@ -27,6 +29,7 @@ import {
   removeSegments,
   saveIndexes
 } from './segment-files.ts'
+import { SwapError, swapSegments } from './segment-swap.ts'
 import { Segment, segmentPath } from './segment.ts'
 
 /** New index entries are appended to the files once there are this many. */
@@ -71,6 +74,10 @@ export class LogFiles {
    */
   flush: FlushMode
   leavingAlways = false
+  /** The durable content of the file `cleaned`. */
+  cleaned: Cleaned
+  #savingCleaned: Promise<void> = Promise.resolve()
+  #isSwapping = false
   /** The last disk error. */
   failure: unknown
   /** Whether the last snapshot could not be saved because the disk was full. */
@@ -82,7 +89,7 @@ export class LogFiles {
   #syncing: Promise<void> = Promise.resolve()
   /** Counts truncations and resets, so that a sync that began before one does not claim the removed batches. */
   #cuts = 0
-  /** Serializes the work on closed segments: writing their index files and, under `os`, syncing them. */
+  /** Serializes the work on closed segments: writing their index files, syncing them under `os`, and swaps. */
   #retiring: Promise<void> = Promise.resolve()
   /** The segment that a roll is creating or failed to create. Its file may exist. */
   #begun: Segment | undefined
@@ -107,6 +114,7 @@ export class LogFiles {
     this.#snapshots = snapshots
     this.#rows = rows
     this.epochs = recovered.epochs
+    this.cleaned = recovered.cleaned
     this.segments = recovered.segments
     this.writing = recovered.segments.at(-1)!
     this.written = { offset: recovered.logEndOffset, segmentBase: this.writing.base, segmentSize: this.writing.size }
@@ -153,6 +161,11 @@ export class LogFiles {
     const { segments, startOffset } = this
     const first = segments.findIndex((_, index) => (segments[index + 1]?.base ?? Infinity) > startOffset)
     return first === 0 ? segments : segments.slice(first)
+  }
+
+  /** The offset from which the owner needs the files as they are. */
+  get keptFrom (): number {
+    return this.#keptFrom()
   }
 
   get hasChanges (): boolean {
@@ -220,6 +233,20 @@ export class LogFiles {
     await before
     if (!this.#trustWritten) throw this.failure
     if (cuts === this.#cuts && written.offset > this.synced.offset) this.synced = written
+  }
+
+  /**
+   * Syncs the log and then the checkpoint, before a compaction round. A power loss must not take a record or marker
+   * that the round relied on, nor leave a checkpoint that points into a segment which has shrunk.
+   */
+  async syncAll (): Promise<void> {
+    if (!this.isSynced) await this.sync()
+    // After a roll under `os`, the synced offset may still be recorded as the end of the previous segment.
+    const { offset } = this.synced
+    if (this.segments.some(({ base }) => base === offset && base <= this.writing.base)) {
+      this.synced = { offset, segmentBase: offset, segmentSize: 0 }
+    }
+    await this.saveState()
   }
 
   /**
@@ -300,6 +327,37 @@ export class LogFiles {
       }
     })
     this.#retiring = saved.catch(() => {})
+    await saved
+  }
+
+  /**
+   * Replaces closed segments by their compacted copy; see {@link swapSegments}.
+   * @returns false if retention has removed one of them
+   */
+  async swap (inputs: readonly Segment[], output: Output): Promise<boolean> {
+    const swapped = this.#retiring.then(async () => {
+      if (!this.segments.includes(inputs[0]!)) return false
+      this.#isSwapping = true
+      await swapSegments(this.#disk, this.directory, this.segments, inputs, output).catch((error: unknown) => {
+        // After a SwapError the files may not match the segments, so nothing is removed until the log is reopened.
+        this.#isSwapping = error instanceof SwapError
+        throw error
+      })
+      this.#isSwapping = false
+      return true
+    })
+    this.#retiring = swapped.then(() => {}, () => {})
+    return await swapped
+  }
+
+  /** Durably changes fields of {@link cleaned}, after any earlier change. */
+  async saveCleaned (change: Partial<Cleaned>): Promise<void> {
+    const saved = this.#savingCleaned.then(async () => {
+      const cleaned = { ...this.cleaned, ...change }
+      await writeCleaned(this.#disk, this.directory, cleaned)
+      this.cleaned = cleaned
+    })
+    this.#savingCleaned = saved.catch(() => {})
     await saved
   }
 
@@ -411,6 +469,7 @@ export class LogFiles {
     this.writing.file = undefined
     await file!.close()
     await removeAllSegments(this.#disk, this.directory)
+    this.cleaned = neverCleaned
     this.#begun = undefined
     const segment = new Segment(offset, this.#clock.wallMs())
     this.segments.splice(0, this.segments.length, segment)
@@ -456,9 +515,10 @@ export class LogFiles {
 
   /**
    * Detaches the segments that lie wholly below `offset`, except those that the owner still needs. {@link remove}
-   * deletes their files later.
+   * deletes their files later. During a swap it detaches nothing.
    */
   takeBelow (offset: Offset): Segment[] {
+    if (this.#isSwapping) return []
     const end = Math.min(offset, this.#keptFrom())
     let count = 0
     while (this.segments[count] !== this.writing && this.segments[count + 1]!.base <= end) count++

@@ -1,6 +1,6 @@
 /** Tracks a log's background jobs, at most one of each kind. A job starts as an effect and completes with a message. */
 import type { EffectSink, Post } from '../base/effect.ts'
-import { exclusiveJobs, type JobName, type LogJobDone } from './log-message.ts'
+import { exclusiveJobs, type JobName, type LogJobDone, longJobs } from './log-message.ts'
 
 export type Work = () => Promise<unknown>
 
@@ -34,12 +34,11 @@ export class LogJobs {
   }
 
   /**
-   * Resolves when all jobs have finished, or with 'others' all non-exclusive jobs. An exclusive job waits for those
-   * before it touches the files.
+   * Resolves when all jobs have finished, or with 'others' all that are neither exclusive nor long. An exclusive job
+   * waits for those before it touches the files.
    */
   async settled (which: 'all' | 'others'): Promise<void> {
-    await Promise.all(
-      [...this.#inFlight].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work)
-    )
+    const isAwaited = (job: JobName): boolean => which === 'all' || !(exclusiveJobs.has(job) || longJobs.has(job))
+    await Promise.all([...this.#inFlight].filter(([job]) => isAwaited(job)).map(([, work]) => work))
   }
 }

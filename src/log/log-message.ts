@@ -23,7 +23,14 @@ export type LogEvent =
   /** `logStartOffset` advanced and is durable. */
   'start-moved' |
   /** The requested truncation or restart has completed. */
-  'truncated'
+  'truncated' |
+  /** A compacted segment has replaced its inputs; see `compaction.swapped`. */
+  'swapped' |
+  /** See `compaction.outcome`. */
+  'round-ended' |
+  /** These two complete `compaction.save` and `compaction.loadTimes`. */
+  'cleaned-saved' |
+  'times-loaded'
 
 export interface LogMessage extends Message {
   readonly kind: `log-${string}`
@@ -59,7 +66,13 @@ export type JobName =
   'remove' |
   'retention' |
   'rows' |
-  'aborted'
+  'aborted' |
+  CompactionJob
+
+export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' | 'clean-end' | 'cleaned' | 'times'
+
+/** The jobs that may take minutes, and change no file of the log. An exclusive job does not wait for them. */
+export const longJobs: ReadonlySet<JobName> = new Set<JobName>(['clean-map', 'clean-copy'])
 
 /** The jobs that need exclusive access to the files. No group is written while one runs. */
 export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([

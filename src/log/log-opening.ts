@@ -12,6 +12,7 @@ import { StateSnapshots } from './state-snapshots.ts'
 import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
 import { type LogReplay, replayLog } from './replay.ts'
 import type { OnExpired } from './retention.ts'
+import type { Cleaner, RoundOutcome } from './round.ts'
 import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from './segment-files.ts'
 
@@ -33,6 +34,9 @@ export interface LogOptions {
   readonly keptFrom?: () => number
   /** Runs the scans of whole segments. By default they run on this thread, in pieces. */
   readonly scan?: Scan
+  /** Runs the slow steps of compaction. By default they run on this thread. */
+  readonly cleaner?: Cleaner
+  readonly onRound?: (outcome: RoundOutcome) => void
 }
 
 /** @throws if I/O fails. Damage is returned as a result instead. */

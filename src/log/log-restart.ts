@@ -11,6 +11,7 @@ import type { Offset, Term } from '../base/domain/ids.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'
 import { type CheckpointState, readCheckpoint } from './checkpoint.ts'
 import { Checkpointer } from './checkpointer.ts'
+import { cleanedName } from './cleaned-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import { LeaderEpochs } from './leader-epochs.ts'
 import { StateSnapshots } from './state-snapshots.ts'
@@ -68,7 +69,8 @@ export async function restartDone (disk: Disk, directory: string): Promise<void>
 }
 
 /**
- * Removes the files of all segments, including any left by a failed roll, and the `.rows` files that point into them.
+ * Removes the files of all segments, including any left by a failed roll, and the files that describe them: `.rows` and
+ * `cleaned`.
  */
 export async function removeAllSegments (disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
@@ -76,6 +78,7 @@ export async function removeAllSegments (disk: Disk, directory: string): Promise
       await disk.remove(join(directory, name))
     }
   }
+  await disk.remove(join(directory, cleanedName))
   await disk.syncFolder(directory)
 }
 

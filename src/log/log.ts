@@ -20,6 +20,7 @@ import type { LogPoint } from './checkpoint.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import { GroupWriter } from './group-writer.ts'
 import { HiddenRuns } from './hidden-runs.ts'
+import { LogCompaction } from './log-compaction.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogFiles, ProducerStates } from './log-files.ts'
 import { LogJobs, type Work } from './log-jobs.ts'
@@ -63,6 +64,7 @@ export type OpenedLog =
 const spaceBytesMin = 4 << 20
 
 export class Log extends ReadableLog implements Effect {
+  readonly compaction: LogCompaction
   readonly #appender: Appender
   readonly #group: GroupWriter
   readonly #files: LogFiles
@@ -100,6 +102,14 @@ export class Log extends ReadableLog implements Effect {
     this.#active = files.writing
     this.#start = new LogStart(files, this.#jobs, logStartOffset)
     this.#retention = new Retention(options, files, this.#jobs)
+    this.compaction = new LogCompaction(options, {
+      files,
+      jobs: this.#jobs,
+      start: this.#start,
+      appender: this.#appender,
+      config: () => this.#config,
+      canSave: () => this.#canSave && this.#rejection !== 'truncating' && this.#rejection !== 'closed'
+    })
     this.#logEndOffset = files.written.offset
   }
 
@@ -363,6 +373,10 @@ export class Log extends ReadableLog implements Effect {
       case 'aborted':
       case 'rows':
         return 'none'
+      default: {
+        const event = this.compaction.handle(job, error, value, out)
+        return event === 'broken' ? this.#break() : event
+      }
     }
   }
 
@@ -465,6 +479,7 @@ export class Log extends ReadableLog implements Effect {
     )
     this.#rejection = 'truncating'
     this.#restartWanted = restart
+    this.compaction.stop()
     if (this.#busy === 'no') this.#next(out)
   }
 
@@ -530,6 +545,7 @@ export class Log extends ReadableLog implements Effect {
 
   /** Like {@link saveRows}, for use just before {@link close}. */
   async saveLastRows (rows: ProducerStates): Promise<void> {
+    this.compaction.stop()
     await this.#jobs.settled('all')
     if (this.#canSave) await this.#files.saveRows(rows)
   }
@@ -591,6 +607,7 @@ export class Log extends ReadableLog implements Effect {
   async close (snapshot?: Uint8Array): Promise<void> {
     let sound = this.#cutWanted === undefined && (this.#rejection === undefined || this.#rejection === 'full')
     this.#rejection = 'closed'
+    this.compaction.stop()
     await this.#group.settled()
     if (this.#appender.groupTaken) {
       if (this.#group.takeError() === undefined) this.#groupWritten(this.#group.synced)
@@ -600,6 +617,7 @@ export class Log extends ReadableLog implements Effect {
       }
     }
     await this.#jobs.settled('all')
+    await this.compaction.close()
     this.#appender.clear()
     await this.#files.close(sound, snapshot)
   }

@@ -14,7 +14,7 @@ import type { LogConfig } from './log-config.ts'
 import type { LogFiles } from './log-files.ts'
 import type { LogJobs } from './log-jobs.ts'
 import { type Scan, scanFile } from './scan.ts'
-import { loadMaxTimestamp } from './segment-files.ts'
+import { loadTimes } from './segment-files.ts'
 import { type Segment, segmentPath } from './segment.ts'
 
 export interface RetentionLimits {
@@ -40,6 +40,14 @@ export interface Expired {
   readonly tooOld: number
 }
 export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
+
+/**
+ * Returns the time of the newest record in a closed segment whose times are loaded. That is the file's last write if
+ * there is no timestamp, or one in the future.
+ */
+export function youngestMs ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wallMs: number): number {
+  return maxTimestamp < 0 || maxTimestamp > wallMs ? writtenMs ?? firstMs : maxTimestamp
+}
 
 /**
  * Whether the newest record of a closed segment is older than `oldestMs`; undefined if its files must be read to tell.
@@ -91,8 +99,8 @@ export function isDue (
   // Elections write control batches even to idle partitions. If retention would keep them, they must not create a new
   // segment every week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
-  const youngestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
-  return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && youngestMs < wallMs - retentionMs)
+  const newestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
+  return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
 }
 
 export interface RetentionMoment {
@@ -154,10 +162,9 @@ export class Retention {
     const { directory } = this.#files
     const { base, size, version } = segment
     const path = segmentPath(directory, base, 'log')
-    if (segment.maxTimestamp === undefined) await loadMaxTimestamp(this.#disk, directory, segment)
-    const writtenMs = segment.writtenMs ?? (await this.#disk.stat(path))?.modifiedMs ?? segment.firstMs
-    if (segment.version !== version) return
-    segment.writtenMs = writtenMs
+    await loadTimes(this.#disk, directory, segment)
+    const { writtenMs } = segment
+    if (segment.version !== version || writtenMs === undefined) return
     if (isTooOld(segment, oldestMs, wallMs) !== undefined) return
     const { fault, maxTimestamp } = await this.#scan({
       path,

@@ -2,7 +2,7 @@
 import type { Offset } from '../base/domain/ids.ts'
 import type { Cleaned } from './cleaned-file.ts'
 import type { LogDamage } from './recovery.ts'
-import type { ScanResult } from './scan.ts'
+import type { ScannedIndex } from './scan.ts'
 
 /** What the log's owner requests. The log keeps the object until the round ends, so it must not change. */
 export interface Round {
@@ -84,19 +84,34 @@ export interface Mapped {
   readonly keys: number
 }
 
-export interface Copied extends Pick<Cleaned, 'purgeFrom' | 'tombstones'> {
-  readonly state: 'copied'
-  /** Describes the synced file `<base>.log.new`. Undefined if nothing changed, in which case there is no such file. */
-  readonly output: Output | undefined
+/** What the copies of a round have left for later rounds so far. */
+export interface Left extends Pick<Cleaned, 'purgeFrom' | 'tombstones'> {
   readonly unreadable: Offset | undefined
 }
 
-export interface Output extends Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'> {
+export interface Copied extends Left {
+  readonly state: 'copied'
+  /** Describes the synced file `<base>.log.new`. Undefined if nothing changed, in which case there is no such file. */
+  readonly output: Output | undefined
+}
+
+export interface Output extends ScannedIndex {
+  readonly modifiedMs: number
   readonly hasAborted: boolean
 }
 
 /** The expected ways in which a step can end early. They are values, because they cross threads. */
 export type Interrupted = Extract<RoundOutcome, { state: 'stopped' | 'full' | 'damaged' }>
+
+/** Carries an {@link Interrupted} from the depth of a step to its end. */
+export class Interruption extends Error {
+  readonly outcome: Interrupted
+
+  constructor (outcome: Interrupted) {
+    super(outcome.state)
+    this.outcome = outcome
+  }
+}
 
 /** One byte of shared memory. A step ends soon after it is set to 1. */
 export type StopFlag = Uint8Array

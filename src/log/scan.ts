@@ -68,6 +68,9 @@ export interface ScanResult {
   readonly maxTimestampOffset: Offset
 }
 
+/** What a segment needs to index the batches of a file. */
+export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'>
+
 /** Runs a scan. By default it runs on the calling thread, in pieces between other work. */
 export type Scan = (request: ScanRequest) => Promise<ScanResult>
 

@@ -110,8 +110,16 @@ export async function loadIndexes (disk: Disk, directory: string, segment: Segme
   segment.size = size
 }
 
+/** Loads what is not known yet of a closed segment's largest timestamp and the time of its last write. */
+export async function loadTimes (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const { base, version } = segment
+  if (segment.maxTimestamp === undefined) await loadMaxTimestamp(disk, directory, segment)
+  const writtenMs = segment.writtenMs ?? (await disk.stat(segmentPath(directory, base, 'log')))?.modifiedMs
+  if (segment.version === version) segment.writtenMs = writtenMs ?? segment.firstMs
+}
+
 /** Loads the largest timestamp of a closed segment from the end of its time index; -1 if the index has no entry. */
-export async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
+async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const bytes = await readWhole(disk, segmentPath(directory, segment.base, 'timeindex')) ?? new Uint8Array(0)
   const index = TimeIndex.decode(segment.base, bytes, segment.base + segmentSpanMax as Offset)
   segment.maxTimestamp = index.lastTimestamp

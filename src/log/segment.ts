@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
 import type { DiskFile } from '../disk/disk.ts'
-import type { ScanResult } from './scan.ts'
+import type { ScannedIndex } from './scan.ts'
 import { OffsetIndex } from './offset-index.ts'
 import { TimeIndex } from './time-index.ts'
 
@@ -20,6 +20,9 @@ export function offsetName (offset: number): string {
 export function segmentPath (directory: string, base: number, kind: SegmentFileKind): string {
   return join(directory, `${offsetName(base)}.${kind}`)
 }
+
+/** The path of the compacted copy that is to replace the segment. Recovery removes such files. */
+export const copyPath = (directory: string, base: number): string => `${segmentPath(directory, base, 'log')}.new`
 
 /** Returns the offset in a file name of the form `<20 digits>.<ending>`; otherwise undefined. */
 export function offsetOfName (name: string, ending: string): Offset | undefined {
@@ -73,6 +76,8 @@ export class Segment {
   file: DiskFile | undefined
   /** The {@link FileStat.id} of the log file; 0 until it is created. */
   fileId = 0
+  /** Set just before compaction replaces the file. The log then holds another object for these offsets. */
+  isReplaced = false
   /** The position of the last index entry. */
   #indexedPosition = 0
 
@@ -116,7 +121,7 @@ export class Segment {
     this.size = this.#indexedPosition = index.lastPosition
   }
 
-  addScanned (scan: ScanResult): void {
+  addScanned (scan: ScannedIndex): void {
     for (let i = 0; i < scan.index.length; i += 4) {
       const timestamp = Math.max(this.maxTimestamp!, scan.index[i + 2]!)
       const from = timestamp > scan.index[i + 2]! ? this.maxTimestampOffset : scan.index[i + 3]! as Offset

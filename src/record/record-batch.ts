@@ -117,6 +117,12 @@ export function setLogAppendTime (batch: Uint8Array, timestamp: number): void {
   setMaxTimestamp(batch, 0, timestamp)
 }
 
+/** Turns a transaction's batch into an ordinary one, and updates the checksum. */
+export function clearTransactional (batch: Uint8Array): void {
+  batch[22]! &= ~0x10
+  setInt32(batch, 17, crc32c(batch.subarray(21)))
+}
+
 /** Whether the int64 at `at` is a safe integer of at least -1. Its upper half nearly always decides. */
 function isTimestamp (bytes: Uint8Array, at: number): boolean {
   const high = int32At(bytes, at)

@@ -205,6 +205,13 @@ export class FaultyDisk implements Disk {
     this.#setName({ kind: 'folder-moved', path: to, from })
   }
 
+  async setModified (path: string, modifiedMs: number): Promise<void> {
+    await this.#turn('look', path)
+    const file = this.#names.get(path)
+    if (file === undefined) throw failure('ENOENT', path)
+    file.modifiedMs = modifiedMs
+  }
+
   async remove (path: string): Promise<void> {
     await this.#turn('remove', path)
     if (this.#names.get(path) !== undefined) this.#setName({ kind: 'name', path, file: undefined })

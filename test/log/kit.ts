@@ -14,6 +14,7 @@ import {
   type LogReplay,
   type ReadPlan
 } from '../../src/log/log.ts'
+import type { Cleaner } from '../../src/log/round.ts'
 import type { SegmentReader } from '../../src/log/segment-reader.ts'
 import type { Disk, DiskFile } from '../../src/disk/disk.ts'
 import { buildBatch } from '../../src/record/records.ts'
@@ -36,6 +37,7 @@ export interface OpenInput {
   readonly bootId?: string
   readonly replay?: LogReplay
   readonly keptFrom?: () => number
+  readonly cleaner?: Cleaner
 }
 
 /** A log with the loop around it that an actor system would be. */
@@ -61,6 +63,7 @@ export class LogHost implements EffectSink {
       pool: input.pool ?? new BlockPool(1 << 20, 4096),
       clock: systemClock,
       config: { ...defaultLogConfig, ...input.config },
+      ...(input.cleaner === undefined ? {} : { cleaner: input.cleaner }),
       ...(input.bootId === undefined ? {} : { bootId: input.bootId }),
       ...(input.keptFrom === undefined ? {} : { keptFrom: input.keptFrom })
     }, input.replay)

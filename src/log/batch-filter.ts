@@ -1,0 +1,155 @@
+/**
+ * Decides what becomes of each batch in a compaction round.
+ *
+ * | batch | becomes |
+ * |---|---|
+ * | data | loses superseded records and purged tombstones, and its transaction flag |
+ * | aborted data, data below the log start, pending `put` and `relocated` | removed |
+ * | marker, compaction entry | removed when it is purged |
+ * | any other, and all from the end of the map on | unchanged |
+ *
+ * A batch that a remembered producer needs is replaced by a `repeated` batch instead of being removed.
+ */
+import type { Offset } from '../base/domain/ids.ts'
+import { ControlType } from '../record/control-types.ts'
+import { forgottenMaxOf } from '../record/gap-batch.ts'
+import { controlTypeOf, repeatedBatch } from '../record/hidden-batch.ts'
+import type { KeyedRecords } from '../record/keyed-records.ts'
+import {
+  baseOffsetOf,
+  clearTransactional,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  nextOffsetOf,
+  producerIdOf,
+  stamp
+} from '../record/record-batch.ts'
+import type { KeyMap } from './key-map.ts'
+import type { Left, MapRequest } from './round.ts'
+import type { SegmentCopy } from './segment-copy.ts'
+
+export class BatchFilter {
+  readonly #request: MapRequest
+  readonly #keys: KeyMap
+  readonly #records: KeyedRecords
+  readonly #mapEnd: number
+  #purgeFrom = Infinity
+  #tombstones = 0
+  #unreadable: Offset | undefined
+
+  constructor (request: MapRequest, keys: KeyMap, records: KeyedRecords, mapEnd: number) {
+    this.#request = request
+    this.#keys = keys
+    this.#records = records
+    this.#mapEnd = mapEnd
+  }
+
+  /** Describes what the batches so far have left for later rounds. */
+  get left (): Left {
+    return { purgeFrom: this.#purgeFrom, tombstones: this.#tombstones, unreadable: this.#unreadable }
+  }
+
+  /**
+   * Passes what remains of the batch to `copy`. Batches must come in log order, from the log's start.
+   * @returns whether the batch remains as it was
+   */
+  pass (batch: Uint8Array, isAborted: boolean, copy: SegmentCopy): boolean {
+    const rest = baseOffsetOf(batch, 0) >= this.#mapEnd
+      ? batch
+      : isControl(batch, 0)
+      ? this.#restOfControl(batch)
+      : this.#restOfData(batch, isAborted)
+    if (rest === undefined) {
+      copy.remove(batch, this.#forgottenIn(batch))
+      return false
+    }
+    if (rest !== batch) copy.change()
+    copy.keep(rest)
+    return rest === batch
+  }
+
+  #restOfControl (batch: Uint8Array): Uint8Array | undefined {
+    const offset = baseOffsetOf(batch, 0)
+    const { markersBelow, purgeBelow } = this.#request
+    switch (controlTypeOf(batch, 0)) {
+      case ControlType.gap:
+        return undefined
+      case ControlType.put:
+      case ControlType.relocated:
+        return this.#standIn(batch)
+      case ControlType.repeated:
+        return this.#isNeeded(batch) ? batch : undefined
+      case ControlType.compaction:
+        return offset < purgeBelow ? undefined : batch
+      case ControlType.abort:
+      case ControlType.commit:
+        if (this.#isNeeded(batch)) return batch
+        if (offset < markersBelow) return undefined
+        this.#hold(offset)
+        return batch
+      default:
+        return batch
+    }
+  }
+
+  #restOfData (batch: Uint8Array, isAborted: boolean): Uint8Array | undefined {
+    // The owner forgets the aborted ranges below the log start, so those batches must not be taken for committed ones.
+    if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
+    const records = this.#records
+    let rest = batch
+    if (!records.open(batch)) this.#unreadable ??= baseOffsetOf(batch, 0) as Offset
+    else {
+      this.#removeObsolete(baseOffsetOf(batch, 0))
+      if (records.removedCount === records.count) return this.#standIn(batch)
+      if (records.removedCount > 0) rest = records.thinned()
+    }
+    if (!isTransactional(rest, 0)) return rest
+    clearTransactional(rest)
+    // A new view tells the caller that the bytes have changed.
+    return rest.subarray()
+  }
+
+  #removeObsolete (base: number): void {
+    const records = this.#records
+    // An unreadable batch may contain the keys of later tombstones.
+    const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
+    for (let index = 0; index < records.count; index++) {
+      const offset = base + records.offsetDelta(index)
+      if (offset >= this.#mapEnd) return
+      const keyBytes = records.keyBytes(index)
+      if (keyBytes < 0) continue
+      if (this.#keys.get(records.view, records.keyAt(index), keyBytes) > offset) records.remove(index)
+      else if (!records.hasNullValue(index)) continue
+      else if (offset < purgeBelow) records.remove(index)
+      else {
+        this.#tombstones++
+        this.#hold(offset)
+      }
+    }
+  }
+
+  /** What stays although it is below the purge bound does not count, because it would call for round after round. */
+  #hold (offset: number): void {
+    if (offset >= this.#request.purgeBelow && offset < this.#purgeFrom) this.#purgeFrom = offset
+  }
+
+  #isNeeded (batch: Uint8Array): boolean {
+    return this.#request.producers.get(producerIdOf(batch, 0))?.includes(nextOffsetOf(batch, 0) - 1) === true
+  }
+
+  /** Returns the batch that keeps the sequences of a removed one, if its producer needs them. */
+  #standIn (batch: Uint8Array): Uint8Array | undefined {
+    if (!this.#isNeeded(batch)) return undefined
+    const repeated = repeatedBatch(batch)
+    stamp(repeated, 0, baseOffsetOf(batch, 0), leaderEpochOf(batch, 0))
+    return repeated
+  }
+
+  /** Returns the highest forgotten producer id in a removed batch, or -1. */
+  #forgottenIn (batch: Uint8Array): number {
+    if (controlTypeOf(batch, 0) === ControlType.gap) return forgottenMaxOf(batch, 0)
+    const id = producerIdOf(batch, 0)
+    return id < 0 || this.#request.producers.has(id) ? -1 : id
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * The slow steps of one compaction round: mapping the keys, and copying segments without what the map makes obsolete.
+ * They need only a disk and plain data, so they can run on another thread, and they change no file of the log.
+ */
+import { assert } from '../base/assert.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Offset } from '../base/domain/ids.ts'
+import { type Disk, isDiskFull, isMissing } from '../disk/disk.ts'
+import { KeyedRecords } from '../record/keyed-records.ts'
+import { baseOffsetOf, isControl, nextOffsetOf } from '../record/record-batch.ts'
+import { readAborted } from './aborted-files.ts'
+import { AbortedBatches, noneAborted } from './aborted-range.ts'
+import { BatchFilter } from './batch-filter.ts'
+import { InputBatches, type Pace } from './input-batches.ts'
+import { KeyMap } from './key-map.ts'
+import {
+  type CleanerTurn,
+  type Copied,
+  type Input,
+  type Interrupted,
+  Interruption,
+  type Mapped,
+  type MapRequest,
+  type StopFlag
+} from './round.ts'
+import { SegmentCopy } from './segment-copy.ts'
+
+/** A throttled round notices within this time that it must stop. */
+const sleepMsMax = 50
+/** The burst size: unused throttle budget accumulates for at most this long. */
+const savedMs = 100
+
+export interface CleaningLimits {
+  /** The memory of the key map. */
+  readonly memoryBytes: number
+  /** The limit on the bytes read and written; Infinity for none. */
+  readonly bytesPerSecond: number
+  /** The seed of the key map's hash. */
+  readonly seed: number
+  readonly stop: StopFlag
+}
+
+export interface CleaningPorts {
+  readonly disk: Disk
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  /** Called after each megabyte or so, also with 0, so that a round on a reactor thread can yield to other work. */
+  readonly sleep: (delayMs: number) => Promise<void>
+}
+
+export class Cleaning implements CleanerTurn {
+  readonly #limits: CleaningLimits
+  readonly #ports: CleaningPorts
+  readonly #records = new KeyedRecords()
+  #keys: KeyMap | undefined
+  /** What the map step leaves for the copies. */
+  #mapped: { readonly request: MapRequest, readonly batches: InputBatches, readonly filter: BatchFilter } | undefined
+  /** The time until which the bytes so far have used up the throttle's budget. */
+  #paidUntilMs = -Infinity
+
+  constructor (limits: CleaningLimits, ports: CleaningPorts) {
+    this.#limits = limits
+    this.#ports = ports
+  }
+
+  async map (request: MapRequest): Promise<Mapped | Interrupted> {
+    const { memoryBytes, seed } = this.#limits
+    const keys = this.#keys = new KeyMap({ bytesMax: memoryBytes, keysMax: request.to - request.from, seed })
+    const batches = new InputBatches(this.#ports.disk, request.directory, this.#pace)
+    let end: number = request.to
+    try {
+      for (const input of request.inputs) {
+        if (input.base >= end) break
+        await this.#abortedIn(request, input).then(aborted =>
+          batches.walk(input, batch => {
+            if (!isControl(batch, 0) && !aborted.has(batch, 0)) end = this.#mapBatch(batch, keys, request)
+            return nextOffsetOf(batch, 0) < end
+          })
+        ).catch((error: unknown) => {
+          // Retention may have removed the segment. If it is still in the log, its copy fails and ends the round.
+          if (!isMissing(error)) throw error
+        })
+      }
+    } catch (error) {
+      return interruptionOf(error)
+    }
+    this.#mapped = { request, batches, filter: new BatchFilter(request, keys, this.#records, end) }
+    return { state: 'mapped', end: end as Offset, keys: keys.size }
+  }
+
+  async copy (inputs: readonly Input[]): Promise<Copied | Interrupted> {
+    assert(this.#mapped !== undefined, 'the keys are mapped before the first copy')
+    const { request, batches, filter } = this.#mapped
+    const copy = new SegmentCopy(this.#ports.disk, request, inputs, this.#pace)
+    let hasAborted = false
+    try {
+      for (const input of inputs) {
+        const aborted = await this.#abortedIn(request, input)
+        await batches.walk(input, batch => {
+          const isAborted = aborted.has(batch, 0)
+          if (filter.pass(batch, isAborted, copy) && isAborted) hasAborted = true
+          return true
+        }, copy.drain)
+      }
+      // Only a swap removes an `.aborted` file, and until then the segment cannot merge.
+      if (inputs[0]!.hasAborted && !hasAborted) copy.change()
+      const output = await copy.finish()
+      return { state: 'copied', output: output === undefined ? undefined : { ...output, hasAborted }, ...filter.left }
+    } catch (error) {
+      return interruptionOf(error)
+    } finally {
+      await copy.close()
+    }
+  }
+
+  async end (): Promise<void> {
+    this.#keys?.free()
+    this.#keys = this.#mapped = undefined
+  }
+
+  /** Returns the offset of the first record that does not fit into the map, or else the end of the request. */
+  #mapBatch (batch: Uint8Array, keys: KeyMap, { from, to, logStartOffset }: MapRequest): number {
+    const records = this.#records
+    if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset) || !records.open(batch)) return to
+    const base = baseOffsetOf(batch, 0)
+    for (let index = 0; index < records.count; index++) {
+      const offset = base + records.offsetDelta(index)
+      const keyBytes = records.keyBytes(index)
+      if (offset < from || offset >= to || keyBytes < 0) continue
+      if (keys.put(records.view, records.keyAt(index), keyBytes, offset)) continue
+      assert(keys.size > 0, 'an empty key map has capacity for any key')
+      return offset
+    }
+    return to
+  }
+
+  async #abortedIn ({ directory }: MapRequest, { base, end, hasAborted }: Input): Promise<AbortedBatches> {
+    if (!hasAborted) return new AbortedBatches(noneAborted)
+    const ranges = await readAborted(this.#ports.disk, directory, base)
+    return new AbortedBatches(ranges.touching(base, end, Infinity).ranges)
+  }
+
+  readonly #pace: Pace = async bytes => {
+    const { bytesPerSecond, stop } = this.#limits
+    const { clock, sleep } = this.#ports
+    const nowMs = clock.monotonicMs()
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - savedMs) + bytes / bytesPerSecond * 1000
+    let leftMs = Math.max(0, this.#paidUntilMs - nowMs)
+    do {
+      await sleep(Math.min(leftMs, sleepMsMax))
+      if (stop[0] === 1) throw new Interruption({ state: 'stopped' })
+      leftMs -= sleepMsMax
+    } while (leftMs > 0)
+  }
+}
+
+function interruptionOf (error: unknown): Interrupted {
+  if (error instanceof Interruption) return error.outcome
+  if (isDiskFull(error)) return { state: 'full' }
+  throw error
+}

@@ -1,0 +1,85 @@
+/**
+ * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Every checksum and offset
+ * is verified, so that damage never gets a fresh checksum.
+ */
+import type { Offset } from '../base/domain/ids.ts'
+import type { Disk, DiskFile } from '../disk/disk.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  batchHeaderBytes,
+  batchMagic,
+  magicOf,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../record/record-batch.ts'
+import { type Input, Interruption } from './round.ts'
+import { segmentPath } from './segment.ts'
+
+const readBytes = 1 << 20
+
+/** Accounts for the bytes that a round has read or written, and may wait. @throws Interruption to stop the round */
+export type Pace = (bytes: number) => Promise<void>
+
+export class InputBatches {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #pace: Pace
+  #buffer = new Uint8Array(0)
+
+  constructor (disk: Disk, directory: string, pace: Pace) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#pace = pace
+  }
+
+  /**
+   * Calls `visit` for each batch of the segment until it returns false. The batch is borrowed, and may be changed.
+   *
+   * @param drain  called after the batches of each read
+   * @throws Interruption if the segment is damaged
+   */
+  async walk (input: Input, visit: (batch: Uint8Array) => boolean, drain?: () => Promise<void>): Promise<void> {
+    const file = await this.#disk.open(segmentPath(this.#directory, input.base, 'log'), 'read')
+    try {
+      let position = 0
+      let offset: number = input.base
+      for (let neededBytes = batchHeaderBytes; offset < input.end;) {
+        const bytes = this.#read(file, position, Math.min(Math.max(neededBytes, readBytes), input.size - position))
+        if (bytes.length < neededBytes) throw damaged(input, position, offset)
+        for (let at = 0; offset < input.end; at += neededBytes) {
+          neededBytes = batchHeaderBytes
+          if (at + neededBytes > bytes.length) break
+          neededBytes = batchBytesOf(bytes, at)
+          const isNext = magicOf(bytes, at) === batchMagic && baseOffsetOf(bytes, at) === offset &&
+            nextOffsetOf(bytes, at) <= input.end && position + neededBytes <= input.size
+          if (isNext && at + neededBytes > bytes.length) break
+          if (!isNext || validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none) {
+            throw damaged(input, position, offset)
+          }
+          offset = nextOffsetOf(bytes, at)
+          position += neededBytes
+          if (!visit(bytes.subarray(at, at + neededBytes))) return
+        }
+        await drain?.()
+        await this.#pace(bytes.length)
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** Reads on this thread, which leaves libuv's pool to the reactors. */
+  #read (file: DiskFile, position: number, count: number): Uint8Array {
+    if (this.#buffer.length < count) this.#buffer = new Uint8Array(count)
+    return this.#buffer.subarray(0, file.readNow(this.#buffer.subarray(0, count), position))
+  }
+}
+
+function damaged ({ base }: Input, position: number, offset: number): Interruption {
+  return new Interruption({
+    state: 'damaged',
+    damage: { segmentBase: base, position, offset: offset as Offset, reason: 'a closed segment contains invalid bytes' }
+  })
+}

@@ -1,0 +1,119 @@
+/**
+ * Maps each key of a compaction round to the offset of its newest record. The map stores whole keys, and a seeded hash
+ * only picks the slot, so a collision cannot delete a record.
+ *
+ * ```
+ *  slots     [ 0 | 1 | 0 | 12 | … ]       open addressing; the word at which an entry begins, or 0
+ *  entries   [ - | offset, key length, key … | offset, key length, key … | free ]       words of 4 bytes
+ * ```
+ * The slots take at most an eighth of the memory, so 128 MiB hold 2.6 million keys of 36 bytes.
+ */
+import { assert } from '../base/assert.ts'
+
+const headerWords = 2
+const loadMax = 0.75
+/** The entries start this small, because most rounds have few keys. They grow only once, to avoid large copies. */
+const firstWordsMax = 1 << 18
+/** Entries store their offset relative to the first one. */
+const spanMax = 2 ** 31 - 1
+
+export class KeyMap {
+  readonly #seed: number
+  readonly #slots: Int32Array<ArrayBuffer>
+  readonly #wordsMax: number
+  #words: Int32Array<ArrayBuffer>
+  #used = 1
+  #size = 0
+  #firstOffset = 0
+
+  /** @param keysMax  an upper bound on the number of keys, which keeps the slots of a small round small */
+  constructor ({ bytesMax, keysMax, seed }: { bytesMax: number, keysMax: number, seed: number }) {
+    assert(bytesMax >= 64, 'a key map has at least two slots')
+    const slots = 2 ** Math.floor(Math.log2(Math.min(bytesMax / 32, 4 * Math.max(1, keysMax))))
+    this.#seed = seed | 0
+    this.#slots = new Int32Array(slots)
+    this.#wordsMax = Math.floor(bytesMax / 4) - slots
+    this.#words = new Int32Array(Math.min(firstWordsMax, this.#wordsMax))
+  }
+
+  get size (): number {
+    return this.#size
+  }
+
+  /**
+   * Stores the offset of the key at `[at, at + length)`. Offsets must ascend.
+   * @returns false if the map is full, in which case it is unchanged
+   */
+  put (view: DataView, at: number, length: number, offset: number): boolean {
+    if (this.#size === 0) this.#firstOffset = offset
+    if (offset - this.#firstOffset > spanMax) return false
+    const slot = this.#find(view, at, length)
+    if (this.#slots[slot] === 0 && !this.#add(slot, view, at, length)) return false
+    this.#words[this.#slots[slot]!] = offset - this.#firstOffset
+    return true
+  }
+
+  /** Returns the newest offset of the key at `[at, at + length)`, or -1. */
+  get (view: DataView, at: number, length: number): number {
+    const entry = this.#slots[this.#find(view, at, length)]!
+    return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
+  }
+
+  /** Frees the memory at once, because an idle thread may not collect garbage for a long time. */
+  free (): void {
+    this.#slots.buffer.transfer(0)
+    this.#words.buffer.transfer(0)
+  }
+
+  #add (slot: number, view: DataView, at: number, length: number): boolean {
+    const entry = this.#used
+    const end = entry + headerWords + (length + 3 >>> 2)
+    if (end > this.#wordsMax || this.#size + 1 > this.#slots.length * loadMax) return false
+    if (end > this.#words.length) {
+      const grown = new Int32Array(this.#wordsMax)
+      grown.set(this.#words)
+      this.#words = grown
+    }
+    const words = this.#words
+    words[entry + 1] = length
+    for (let i = 0; i < length; i += 4) words[entry + headerWords + (i >>> 2)] = wordAt(view, at + i, length - i)
+    this.#slots[slot] = entry
+    this.#used = end
+    this.#size++
+    return true
+  }
+
+  /** Returns the slot that holds the key, or else the free slot in which it belongs. */
+  #find (view: DataView, at: number, length: number): number {
+    const slots = this.#slots
+    const words = this.#words
+    const mask = slots.length - 1
+    for (let slot = hash(view, at, length, this.#seed) & mask;; slot = slot + 1 & mask) {
+      const entry = slots[slot]!
+      if (entry === 0) return slot
+      if (words[entry + 1] !== length) continue
+      let i = 0
+      while (i < length && words[entry + headerWords + (i >>> 2)] === wordAt(view, at + i, length - i)) i += 4
+      if (i >= length) return slot
+    }
+  }
+}
+
+/** Returns the next four of the `left` bytes at `at`, padded with zeros. */
+function wordAt (view: DataView, at: number, left: number): number {
+  if (left >= 4) return view.getInt32(at, true)
+  let word = 0
+  for (let i = 0; i < left; i++) word |= view.getUint8(at + i) << 8 * i
+  return word
+}
+
+/** Mixes each word fully into the seeded state, so that the keys that collide depend on the seed. */
+function hash (view: DataView, at: number, length: number, seed: number): number {
+  let state = seed ^ length
+  for (let i = 0; i < length; i += 4) {
+    state = Math.imul(state ^ wordAt(view, at + i, length - i), 0x85ebca6b)
+    state = Math.imul(state ^ state >>> 15, 0xc2b2ae35)
+    state ^= state >>> 16
+  }
+  return state
+}

@@ -1,0 +1,180 @@
+/**
+ * Opens a stored batch for compaction: locates the key of each record, and builds the batch that remains when some
+ * records are removed. One instance serves batch after batch, and allocates nothing per record.
+ *
+ * ```
+ *  stored batch   0   1   2   3
+ *  thinned            1   2         still covers 0 to 3, so that batches have the same bounds on every replica
+ * ```
+ */
+import { type Codec, compress, CompressionError, decompress } from './compression.ts'
+import {
+  baseTimestampOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchPrefixBytes,
+  codecOf,
+  isLogAppendTime,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  recordBytesMin,
+  recordCountOf,
+  setMaxTimestamp
+} from './record-batch.ts'
+import { next, RecordParts, varint } from './record-parts.ts'
+import { RecordError } from './records.ts'
+
+/** Batches from before a topic was compacted can exceed these limits. They count as unreadable. */
+const unpackedBytesMax = 64 << 20
+const keyBytesMax = 16 << 20
+
+/** The columns of a record's row. A record ends where the next one starts. */
+const Column = { start: 0, offsetDelta: 1, keyAt: 2, keyBytes: 3, flags: 4 } as const
+const columns = 5
+const tombstoneFlag = 1
+const removedFlag = 2
+
+export class KeyedRecords {
+  /** The bytes in which {@link keyAt} counts. */
+  view: DataView = new DataView(new ArrayBuffer(0))
+  count = 0
+  removedCount = 0
+  readonly #parts = new RecordParts()
+  #rows = new Int32Array(0)
+  #payload: Uint8Array = new Uint8Array(0)
+  #batch: Uint8Array = this.#payload
+  #thinned = new Uint8Array(0)
+
+  /**
+   * Opens a data batch, which is borrowed until the next call.
+   * @returns false if its records cannot be read, or their offsets do not ascend within the batch
+   */
+  open (batch: Uint8Array): boolean {
+    const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
+    const codec = codecOf(batch, 0)
+    try {
+      const payload = codec === 0 ? stored : decompress(codec, stored, unpackedBytesMax)
+      this.#batch = batch
+      this.#payload = payload
+      this.view = new DataView(payload.buffer, payload.byteOffset, payload.length)
+      this.count = recordCountOf(batch, 0)
+      this.removedCount = 0
+      return this.count > 0 && this.count * recordBytesMin <= payload.length && this.#locate()
+    } catch (error) {
+      if (error instanceof CompressionError || error instanceof RecordError) return false
+      throw error
+    }
+  }
+
+  offsetDelta (index: number): number {
+    return this.#rows[index * columns + Column.offsetDelta]!
+  }
+
+  keyAt (index: number): number {
+    return this.#rows[index * columns + Column.keyAt]!
+  }
+
+  /** Returns -1 for a record without a key. */
+  keyBytes (index: number): number {
+    return this.#rows[index * columns + Column.keyBytes]!
+  }
+
+  hasNullValue (index: number): boolean {
+    return (this.#rows[index * columns + Column.flags]! & tombstoneFlag) !== 0
+  }
+
+  /** Leaves the record out of {@link thinned}. Call it at most once for each record. */
+  remove (index: number): void {
+    this.#rows[index * columns + Column.flags]! |= removedFlag
+    this.removedCount++
+  }
+
+  /**
+   * Returns the batch without the removed records; at least one must remain. The others keep their bytes, and the batch
+   * keeps its offsets, producer, base timestamp and codec. The result is valid until the next call.
+   */
+  thinned (): Uint8Array {
+    const batch = this.#batch
+    const codec = codecOf(batch, 0) as Codec
+    let end = this.#copyKept(this.#reserve(this.#payload.length))
+    if (codec !== 0) {
+      const packed = compress(codec, this.#thinned.subarray(batchHeaderBytes, end))
+      this.#reserve(packed.length).set(packed, batchHeaderBytes)
+      end = batchHeaderBytes + packed.length
+    }
+    const thinned = this.#thinned.subarray(0, end)
+    thinned.set(batch.subarray(0, batchHeaderBytes))
+    const view = new DataView(thinned.buffer)
+    view.setInt32(8, end - batchPrefixBytes)
+    view.setInt32(57, this.count - this.removedCount)
+    setMaxTimestamp(thinned, 0, this.#maxTimestamp())
+    return thinned
+  }
+
+  #locate (): boolean {
+    const payload = this.#payload
+    const parts = this.#parts
+    const { count } = this
+    if (this.#rows.length <= count * columns) this.#rows = new Int32Array((count + 1) * columns)
+    const rows = this.#rows
+    const deltaMax = lastOffsetDeltaOf(this.#batch, 0)
+    let at = 0
+    for (let row = 0, before = -1; row < count * columns; row += columns) {
+      parts.read(payload, at)
+      const delta = varint(payload, parts.deltaAt)
+      const keyBytes = Math.max(-1, varint(payload, parts.keyAt))
+      if (!(delta > before && delta <= deltaMax && keyBytes <= keyBytesMax)) return false
+      rows[row + Column.start] = at
+      rows[row + Column.offsetDelta] = before = delta
+      rows[row + Column.keyAt] = next
+      rows[row + Column.keyBytes] = keyBytes
+      rows[row + Column.flags] = varint(payload, next + Math.max(0, keyBytes)) < 0 ? tombstoneFlag : 0
+      at = parts.end
+    }
+    rows[count * columns + Column.start] = at
+    return at === payload.length
+  }
+
+  #isRemoved (index: number): boolean {
+    return (this.#rows[index * columns + Column.flags]! & removedFlag) !== 0
+  }
+
+  #startOf (index: number): number {
+    return this.#rows[index * columns + Column.start]!
+  }
+
+  #reserve (payloadBytes: number): Uint8Array {
+    const bytes = batchHeaderBytes + payloadBytes
+    if (this.#thinned.length < bytes) this.#thinned = new Uint8Array(bytes + (bytes >>> 2))
+    return this.#thinned
+  }
+
+  /** Copies each run of kept records to its place after the header, and returns the end of the last one. */
+  #copyKept (into: Uint8Array): number {
+    let end = batchHeaderBytes
+    for (let index = 0; index < this.count; index++) {
+      const first = index
+      while (index < this.count && !this.#isRemoved(index)) index++
+      if (index === first) continue
+      const run = this.#payload.subarray(this.#startOf(first), this.#startOf(index))
+      into.set(run, end)
+      end += run.length
+    }
+    return end
+  }
+
+  /** The header's timestamp stays if the broker set it, for all records or for one that came without its own. */
+  #maxTimestamp (): number {
+    const stored = maxTimestampOf(this.#batch, 0)
+    if (isLogAppendTime(this.#batch, 0)) return stored
+    const base = baseTimestampOf(this.#batch, 0)
+    let max = -1
+    for (let index = 0; index < this.count; index++) {
+      if (this.#isRemoved(index)) continue
+      const timestamp = base + this.#parts.read(this.#payload, this.#startOf(index))
+      if (timestamp < 0 || !Number.isSafeInteger(timestamp)) return stored
+      max = Math.max(max, timestamp)
+    }
+    return max
+  }
+}
