@@ -138,6 +138,7 @@ const entries = [
   'src/cli/main.ts',
   'src/broker/reactor.ts',
   'src/broker/scan-job.ts',
+  'src/broker/cleaner-job.ts',
   'src/runtime/offload-entry.ts',
   'src/cli/bench/load-thread.ts'
 ]

@@ -53,6 +53,8 @@ export interface ReactorInit {
   readonly metrics: SharedArrayBuffer
   /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
+  /** The slots for compaction rounds; see cleaner-queue.ts. */
+  readonly cleanerSlots: SharedArrayBuffer
   readonly threads: number
   readonly logger: LoggerOptions
   readonly poolSize: number

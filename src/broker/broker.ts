@@ -47,6 +47,7 @@ import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import type { ActorSpec, Placer } from '../runtime/program.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
+import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
 import { jobsPortTaken, startFields } from './log-lines/start.ts'
 
@@ -366,6 +367,7 @@ function reactorInit (
     config,
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
+    cleanerSlots: createSharedSlots(roundsMax),
     threads,
     logger: loggerOptions(config),
     poolSize: poolSize(),

@@ -1,5 +1,5 @@
 /**
- * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans and boot id.
+ * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans, cleaner and boot id.
  */
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.ts'
@@ -16,6 +16,8 @@ import type { ReplicaState } from '../replica/replica-state.ts'
 import { StateSnapshots } from '../log/state-snapshots.ts'
 import { removeLogFolder } from '../disk/folder-removal.ts'
 import type { OnExpired } from '../log/retention.ts'
+import type { Cleaner } from '../log/round.ts'
+import { roundLogger } from './log-lines/rounds.ts'
 import type { Scans } from './scans.ts'
 
 export interface ReactorLogsOptions {
@@ -28,6 +30,7 @@ export interface ReactorLogsOptions {
   /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
   readonly scans: Scans
+  readonly cleaner: Cleaner
   readonly metrics: MetricRow
   readonly logger: Logger
 }
@@ -53,7 +56,7 @@ export class ReactorLogs {
     state: ReplicaState,
     onExpired?: OnExpired
   ): ReturnType<typeof Log.open> {
-    const { disk, clock, bootId, scans, metrics: row } = this.#options
+    const { disk, clock, bootId, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
       directory: this.directory(topicId, partition),
       disk,
@@ -62,6 +65,8 @@ export class ReactorLogs {
       config,
       bootId,
       scan: scans.scan,
+      cleaner,
+      onRound: roundLogger(logger, `${topicId}-${partition}`, () => row.add(metrics.damagedSegments)),
       keptFrom: () => state.keptFrom,
       ...onExpired === undefined ? {} : { onExpired },
       onGroup: (bytes, tookMs, synced) => {

@@ -57,6 +57,8 @@ import type { Program, RunningProgram, ThreadContext } from '../runtime/program.
 import { systemLimits } from '../runtime/system-options.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import { ReplicaFactory } from './replica-factory.ts'
+import { CleanerQueue } from './cleaner-queue.ts'
+import { SharedSlots } from '../runtime/shared-slots.ts'
 import { Scans } from './scans.ts'
 
 /**
@@ -124,6 +126,7 @@ class Reactor {
   readonly #throttle: ReadThrottle | undefined
   readonly #keptOpenMax: number
   readonly #scans: Scans
+  readonly #cleaners: CleanerQueue
   readonly #logs: ReactorLogs
   readonly #replicas: ReplicaFactory
   readonly #partitions: PartitionFactory
@@ -170,6 +173,12 @@ class Reactor {
       logger: this.#logger,
       onDamage: () => this.#metrics.add(metrics.damagedSegments)
     })
+    this.#cleaners = new CleanerQueue({
+      ports,
+      slots: new SharedSlots(init.cleanerSlots, thread),
+      memoryBytes: config.logCleanerMemoryBytes,
+      bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
+    })
     this.#logs = new ReactorLogs({
       dataDir: config.dataDir,
       disk,
@@ -178,6 +187,7 @@ class Reactor {
       turn: () => context.system.turn,
       writeCacheBytes: Math.floor(config.performanceWriteCacheBytes / threads),
       scans: this.#scans,
+      cleaner: this.#cleaners.cleaner,
       metrics: this.#metrics,
       logger: this.#logger
     })
@@ -254,6 +264,7 @@ class Reactor {
       close: async () => {
         endWatch()
         await this.#scans.close()
+        await this.#cleaners.close()
         this.#throttle?.close()
         await this.#reader.close()
         await this.#ports.log.close()

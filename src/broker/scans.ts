@@ -93,7 +93,10 @@ export class Scans {
           this.#scrubbed.push(this.#scrubbed.shift()!)
           continue
         }
-        const damage = first.scrubber.done(request, await this.scan(request))
+        const result = await this.scan(request).catch((error: unknown) => {
+          if (!first.scrubber.isStale) throw error
+        })
+        const damage = result === undefined ? undefined : first.scrubber.done(request, result)
         // Retention may have removed the segment meanwhile, in which case the damage is not real.
         if (damage === undefined || !first.log.segments.some(segment => segment.base === damage.segmentBase)) return
         this.#onDamage()

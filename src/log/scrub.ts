@@ -6,7 +6,7 @@ import type { Offset } from '../base/domain/ids.ts'
 import type { Log } from './log.ts'
 import type { LogDamage } from './recovery.ts'
 import type { ScanRequest, ScanResult } from './scan.ts'
-import { segmentPath } from './segment.ts'
+import { type Segment, segmentPath } from './segment.ts'
 
 const stepBytes = 8 << 20
 
@@ -15,6 +15,13 @@ export class Scrubber {
   #base = -1 as Offset
   #position = 0
   #offset = 0 as Offset
+  /** The segment of the last request. Compaction puts another one with the same base in its place. */
+  #segment: Segment | undefined
+
+  /** Whether the segment of the last request has been replaced, so that its scan says nothing. */
+  get isStale (): boolean {
+    return this.#segment?.isReplaced === true
+  }
 
   /** Returns the next range to scan, or undefined at the end of a round. The following call starts a new round. */
   next (log: Log): ScanRequest | undefined {
@@ -24,7 +31,8 @@ export class Scrubber {
       this.#base = -1 as Offset
       return undefined
     }
-    if (segment.base !== this.#base) {
+    if (segment.base !== this.#base || segment !== this.#segment) {
+      this.#segment = segment
       this.#base = this.#offset = segment.base
       this.#position = 0
     }
@@ -41,6 +49,7 @@ export class Scrubber {
 
   /** Handles the result of the scan that {@link next} requested, and returns the damage, if any. */
   done (request: ScanRequest, result: ScanResult): LogDamage | undefined {
+    if (this.isStale) return undefined
     const segmentBase = this.#base
     if (result.endPosition >= request.toPosition || result.fault) {
       this.#base = this.#base + 1 as Offset

@@ -25,6 +25,7 @@ import { ReadBuffers, type ReadLease } from './read-buffers.ts'
 import { ReadPace } from './read-pace.ts'
 import { fillerLease, type OpenFile, type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from './segment.ts'
+import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
 
 const hintsPerFile = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
@@ -64,6 +65,7 @@ export class SegmentReader {
   readonly #filesMax: number
   readonly #buffers: ReadBuffers
   readonly #pace: ReadPace
+  readonly #stale: StalePlans
   readonly #files = new Map<string, OpenFile>()
   readonly #opening = new Map<string, Promise<OpenFile>>()
   #uses = 0
@@ -74,6 +76,7 @@ export class SegmentReader {
     this.#filesMax = options.filesMax ?? 128
     this.#buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)
     this.#pace = new ReadPace(options.clock ?? systemClock)
+    this.#stale = new StalePlans(options.clock ?? systemClock)
   }
 
   get openFiles (): number {
@@ -106,8 +109,14 @@ export class SegmentReader {
     }
     this.#open(directory, key, plan).then(
       file => this.#readFile(file, plan, maxBytes, minOneBatch, done),
-      error => done(error, undefined, 0)
+      error => this.failed(error, key, plan, done)
     )
+  }
+
+  /** Reports the error of a read, unless it means only that the plan was stale. */
+  failed (error: Error, path: string, plan: ReadPlan, done: ReadDone): void {
+    if (this.#stale.explain(error, path, plan)) done(undefined, undefined, stalePosition)
+    else done(error, undefined, 0)
   }
 
   /**
@@ -208,8 +217,9 @@ export class SegmentReader {
   async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
     const present = this.#opening.get(key)
     if (present !== undefined) {
-      const open = await present
-      if (canServe(open, plan)) return this.#use(open)
+      // The failure of another plan, which may be stale, says nothing about this one.
+      const open = await present.catch(() => undefined)
+      if (open !== undefined && canServe(open, plan)) return this.#use(open)
       return this.#open(directory, key, plan)
     }
     const opening = this.#openNow(directory, key, plan)
@@ -233,7 +243,7 @@ export class SegmentReader {
       const { id } = await file.stat()
       if (id !== plan.fileId) {
         await file.close()
-        throw Object.assign(new Error(`${key} was replaced after the read was planned`), { code: 'ESTALE' })
+        throw replacedError(key)
       }
       open = {
         key,
@@ -256,14 +266,14 @@ export class SegmentReader {
     }
     try {
       if (!canSearch(open, plan)) {
-        const bytes = await readWhole(this.#disk, segmentPath(directory, plan.segmentBase, 'index')) ??
-          new Uint8Array(0)
+        const path = segmentPath(directory, plan.segmentBase, 'index')
+        const bytes = await this.#loadFor(open, readWhole(this.#disk, path)) ?? new Uint8Array(0)
         open.index = OffsetIndex.decode(plan.segmentBase, bytes, segmentSpanMax)
         open.indexVersion = plan.version
         open.indexedBytes = plan.bytes
       }
       if (!knowsAborted(open, plan)) {
-        open.aborted = await readAborted(this.#disk, directory, plan.segmentBase)
+        open.aborted = await this.#loadFor(open, readAborted(this.#disk, directory, plan.segmentBase))
         open.abortedVersion = plan.version
       }
     } catch (error) {
@@ -271,6 +281,13 @@ export class SegmentReader {
       throw error
     }
     return open
+  }
+
+  /** The files beside a segment are opened by path, so they belong to the open file only if it still has its path. */
+  async #loadFor<Content> ({ key, fileId }: OpenFile, loading: Promise<Content>): Promise<Content> {
+    const content = await loading
+    if ((await this.#disk.stat(key))?.id !== fileId) throw replacedError(key)
+    return content
   }
 
   #leastRecentlyUsed (): OpenFile {

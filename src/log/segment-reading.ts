@@ -17,6 +17,7 @@ import type { Paced, ReadPace } from './read-pace.ts'
 import type { ReadPlan } from './read-plan.ts'
 import type { OffsetIndex } from './offset-index.ts'
 import type { AbortedRanges } from './aborted-ranges.ts'
+import { replacedError } from './stale-plans.ts'
 
 /**
  * The bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted batch.
@@ -32,7 +33,8 @@ const hiddenBytesMax = 4 << 20
 
 /**
  * The callback of a read. `lease` is undefined if there is no batch, or none that fits within `maxBytes`. `position` is
- * the file position of the lease's first byte, which is useful to readers that omit no batches.
+ * the file position of the lease's first byte, which is useful to readers that omit no batches. It is
+ * `stalePosition` if the plan's file has been replaced or removed.
  */
 export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
 
@@ -63,6 +65,7 @@ export interface OpenFile extends Paced {
 /** The part of the {@link SegmentReader} to which a read reports its end. */
 interface Reader {
   finished(open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void
+  failed(error: Error, path: string, plan: ReadPlan, done: ReadDone): void
 }
 
 /**
@@ -173,6 +176,8 @@ export class Reading {
       }
       size = batchBytesOf(bytes, at)
       if (nextOffsetOf(bytes, at) <= offset) continue
+      // File ids recur, so the position may come from an earlier file. Reading on would skip records.
+      if (this.#hiddenBytes === 0 && baseOffsetOf(bytes, at) > offset) return this.#finish(replacedError(this.#open.key))
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
       if (!this.#isLeftOut(bytes, at)) break
       this.#skip(bytes, at, size)
@@ -232,7 +237,8 @@ export class Reading {
     if (this.#buffer !== undefined) this.#buffers.give(this.#buffer)
     const passed = error === undefined && this.#hiddenBytes > 0
     this.#reader.finished(this.#open, this.#plan, passed ? this.#hiddenEndOffset : -1, this.#hiddenEnd)
-    this.#done(error, passed ? fillerLease(this.#plan.offset, this.#hiddenEndOffset, this.#hiddenTerm) : undefined, 0)
+    if (error !== undefined) return this.#reader.failed(error, this.#open.key, this.#plan, this.#done)
+    this.#done(undefined, passed ? fillerLease(this.#plan.offset, this.#hiddenEndOffset, this.#hiddenTerm) : undefined, 0)
   }
 }
 

@@ -18,14 +18,18 @@ import {
 } from '../record/record-batch.ts'
 import { readRecords } from '../record/records.ts'
 import { readWhole } from '../disk/checked-file.ts'
-import type { Disk } from '../disk/disk.ts'
+import { type Disk, isMissing } from '../disk/disk.ts'
 import { OffsetIndex, segmentSpanMax } from './offset-index.ts'
 import { walkBatches } from './scan.ts'
-import { type Segment, segmentPath } from './segment.ts'
+import { offsetOfName, type Segment, segmentPath } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
+
+/** The limit on searches for one request while compaction keeps replacing segments. */
+const attemptsMax = 5
 
 interface SegmentView {
   readonly base: Offset
+  readonly fileId: number
   /** The number of bytes written to the file. */
   readonly size: number
   /** Undefined if it must be read from the segment's time index file. */
@@ -76,6 +80,7 @@ export function planTimestampSearch (
     endOffset,
     segments: searched.map(segment => ({
       base: segment.base,
+      fileId: segment.fileId,
       size: segment.writtenSize,
       maxTimestamp: segment.maxTimestamp,
       maxTimestampOffset: segment.maxTimestampOffset,
@@ -100,7 +105,52 @@ export async function findTimestamp (
   plan: TimestampPlan,
   decompress?: Decompress
 ): Promise<TimestampFound | undefined> {
-  if (plan.timestamp === Infinity) return findMaxTimestamp(disk, plan, decompress)
+  for (let attempt = 1, { segments } = plan; attempt <= attemptsMax; attempt++) {
+    const search = plan.timestamp === Infinity ? findMaxTimestamp : findFirst
+    const searching = search(disk, { ...plan, segments }, decompress)
+    const found = await searching.catch((error: unknown) => {
+      if (!isMissing(error)) throw error
+      return undefined
+    })
+    // Files are opened by path, so the result holds only if the segments up to it are still the planned ones.
+    const relevant = segments.filter(({ base }) => plan.timestamp === Infinity || base <= (found?.offset ?? Infinity))
+    if (await areCurrent(disk, plan.directory, relevant)) return await searching
+    segments = await currentViews(disk, plan.directory, segments)
+  }
+  throw new Error(`the segments in ${plan.directory} keep changing`)
+}
+
+async function areCurrent (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<boolean> {
+  for (const { base, fileId } of views) {
+    if ((await disk.stat(segmentPath(directory, base, 'log')))?.id !== fileId) return false
+  }
+  return true
+}
+
+/** Returns views of the files that now hold the offsets of `views`. */
+async function currentViews (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<SegmentView[]> {
+  const planned = new Map(views.map(view => [view.base, view]))
+  const current: SegmentView[] = []
+  for (const name of await disk.list(directory)) {
+    const base = offsetOfName(name, 'log')
+    if (base === undefined || base > views.at(-1)!.base) continue
+    const stat = await disk.stat(segmentPath(directory, base, 'log'))
+    if (stat === undefined) continue
+    const view = planned.get(base)
+    current.push(
+      view?.fileId === stat.id
+        ? view
+        : { base, fileId: stat.id, size: stat.size, maxTimestamp: undefined, maxTimestampOffset: base, start: undefined }
+    )
+  }
+  return current
+}
+
+async function findFirst (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
   for (const view of plan.segments) {
     if (view.maxTimestamp !== undefined && view.maxTimestamp < plan.timestamp) continue
     const found = await findIn(disk, plan, view, decompress)
@@ -116,10 +166,7 @@ async function findMaxTimestamp (
 ): Promise<TimestampFound | undefined> {
   const candidates: { view: SegmentView, timestamp: number }[] = []
   for (const view of plan.segments) {
-    candidates.push({
-      view,
-      timestamp: view.maxTimestamp ?? (await loadTimes(disk, plan.directory, view)).lastTimestamp
-    })
+    candidates.push({ view, timestamp: view.maxTimestamp ?? await loadMaxTimestamp(disk, plan, view) })
   }
   // After a truncation a segment's largest timestamp may be too high. The real one is then read from its batches.
   for (let tries = 0; tries <= plan.segments.length; tries++) {
@@ -134,6 +181,12 @@ async function findMaxTimestamp (
     best.view = { ...best.view, start: 0 }
   }
   return undefined
+}
+
+/** A segment has no time index while it is being swapped, so its batches are read instead. */
+async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentView): Promise<number> {
+  const times = await loadTimes(disk, plan.directory, view)
+  return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
 }
 
 /** Returns the largest timestamp under `below` among the batches within the plan's offsets. */

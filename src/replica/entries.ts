@@ -6,6 +6,7 @@ import type { Offset, Term } from '../base/domain/ids.ts'
 import type { ReadPlan } from '../log/log.ts'
 import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
+import { stalePosition } from '../log/stale-plans.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import {
   baseOffsetOf,
@@ -18,7 +19,7 @@ import {
 
 /**
  * Reads batches from disk for a follower. `done` is called once with a copy of the bytes. The copy is empty if the
- * files yield no batch, and undefined if no read was made.
+ * files yield no batch, and undefined if no read was made or the plan was stale.
  * @param lags  whether the follower has long been behind. Commits do not wait for it, so its reads must not delay
  *   others.
  */
@@ -36,12 +37,12 @@ export function entriesReader (
   throttle: ReadThrottle | undefined
 ): ReadEntries {
   return (plan, bytesMax, lags, done) => {
-    const read: ThrottledRead = over => reader.read(directory, plan, bytesMax, true, (_error, lease) => {
+    const read: ThrottledRead = over => reader.read(directory, plan, bytesMax, true, (_error, lease, position) => {
       // Copy the bytes, because the lease must be released even if the receiving actor has stopped.
       const batches = new Uint8Array(lease?.bytes ?? [])
       lease?.release()
       over(batches.length)
-      done(batches)
+      done(position === stalePosition ? undefined : batches)
     })
     if (!lags || throttle === undefined) read(() => {})
     else if (!throttle.run(bytesMax, read)) done(undefined)

@@ -133,6 +133,18 @@ export const settings = {
     size(64, maxInt32),
     'Bytes of log per entry of the offset and time indexes'
   ),
+  logCleanerMemoryBytes: setting(
+    'log.cleaner_memory',
+    '128MiB',
+    size(32 * 2 ** 20, maxInt32),
+    'Memory for the keys of one compaction round; a broker runs at most two at a time'
+  ),
+  logCleanerThrottleBytes: setting(
+    'log.cleaner_throttle',
+    '256MiB',
+    orUnlimited(size(2 ** 16, 2 ** 50)),
+    'Bytes per second that one compaction round may read and write'
+  ),
   logCheckRecords: setting(
     'log.check_records',
     true,

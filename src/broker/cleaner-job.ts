@@ -1,0 +1,46 @@
+/**
+ * The functions that runtime/offload.ts calls to run a compaction round on another thread. That thread runs one round
+ * at a time, and holds its key map between the steps.
+ */
+import { getPriority, setPriority } from 'node:os'
+import { setTimeout } from 'node:timers/promises'
+import { assert } from '../base/assert.ts'
+import { systemClock } from '../base/clock.ts'
+import { RealDisk } from '../disk/disk.ts'
+import { Cleaning, type CleaningLimits } from '../log/cleaning.ts'
+import type { Copied, Input, Interrupted, Mapped, MapRequest } from '../log/round.ts'
+
+/** The nice value at which the cleaner yields to the reactors, yet still advances on a busy machine. */
+const niceness = 10
+
+// Only on Linux does the priority belong to the calling thread rather than to the whole process.
+if (process.platform === 'linux') {
+  try {
+    setPriority(Math.max(getPriority(), niceness))
+  } catch {
+    // A sandbox may forbid the call, and compaction works without it.
+  }
+}
+
+let cleaning: Cleaning | undefined
+
+export async function map (
+  { limits, request }: { readonly limits: CleaningLimits, readonly request: MapRequest }
+): Promise<Mapped | Interrupted> {
+  cleaning = new Cleaning(limits, {
+    disk: new RealDisk(),
+    clock: systemClock,
+    sleep: async delayMs => delayMs >= 1 ? await setTimeout(delayMs) : undefined
+  })
+  return await cleaning.map(request)
+}
+
+export async function copy (inputs: readonly Input[]): Promise<Copied | Interrupted> {
+  assert(cleaning !== undefined, 'the thread of a round lasts until the round ends')
+  return await cleaning.copy(inputs)
+}
+
+export async function end (): Promise<void> {
+  await cleaning?.end()
+  cleaning = undefined
+}

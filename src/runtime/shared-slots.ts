@@ -1,0 +1,31 @@
+/** A few slots that all threads share, to limit work of which the process may do only so much at a time. */
+
+export function createSharedSlots (count: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(count * 4)
+}
+
+/** One thread's access to the slots. A thread holds at most one. Each word is 0, or its holder's index plus 1. */
+export class SharedSlots {
+  readonly #words: Int32Array
+  readonly #holder: number
+
+  /** Frees the slot that this thread held before it was restarted. */
+  constructor (shared: SharedArrayBuffer, thread: number) {
+    this.#words = new Int32Array(shared)
+    this.#holder = thread + 1
+    this.release()
+  }
+
+  get areAllTaken (): boolean {
+    return this.#words.every((_, slot) => Atomics.load(this.#words, slot) !== 0)
+  }
+
+  /** Returns false if no slot is free. */
+  take (): boolean {
+    return this.#words.some((_, slot) => Atomics.compareExchange(this.#words, slot, 0, this.#holder) === 0)
+  }
+
+  release (): void {
+    for (let slot = 0; slot < this.#words.length; slot++) Atomics.compareExchange(this.#words, slot, this.#holder, 0)
+  }
+}
