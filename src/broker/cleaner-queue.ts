@@ -87,6 +87,10 @@ export class CleanerQueue {
       this.#pool ??= import('../runtime/offload.ts').then(({ Offload }) => new Offload(offloadLimits))
       return await (await this.#pool).run(url, step, data)
     }
-    return { map: request => run('map', { limits, request }), copy: inputs => run('copy', inputs), end: () => run('end') }
+    return {
+      map: request => run('map', { limits, request }),
+      copy: inputs => run('copy', inputs),
+      end: () => run('end')
+    }
   }
 }

@@ -1,5 +1,6 @@
 /**
- * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans, cleaner and boot id.
+ * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans, cleaner and
+ * boot id.
  */
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.ts'

@@ -48,6 +48,7 @@ export class InputBatches {
       for (let neededBytes = batchHeaderBytes; offset < input.end;) {
         const bytes = this.#read(file, position, Math.min(Math.max(neededBytes, readBytes), input.size - position))
         if (bytes.length < neededBytes) throw damaged(input, position, offset)
+        await this.#pace(bytes.length)
         for (let at = 0; offset < input.end; at += neededBytes) {
           neededBytes = batchHeaderBytes
           if (at + neededBytes > bytes.length) break
@@ -63,7 +64,6 @@ export class InputBatches {
           if (!visit(bytes.subarray(at, at + neededBytes))) return
         }
         await drain?.()
-        await this.#pace(bytes.length)
       }
     } finally {
       await file.close()

@@ -17,7 +17,6 @@ import type { FlushMode } from './log-config.ts'
 import { type LogRestart, noteRestart, removeAllSegments, restartDone } from './log-restart.ts'
 import type { StateSnapshots } from './state-snapshots.ts'
 import type { RecoveredLog } from './recovery.ts'
-import type { Output } from './round.ts'
 import {
   appendIndexes,
   copyFile,
@@ -29,7 +28,7 @@ import {
   removeSegments,
   saveIndexes
 } from './segment-files.ts'
-import { SwapError, swapSegments } from './segment-swap.ts'
+import { type Output, SwapError, swapSegments } from './segment-swap.ts'
 import { Segment, segmentPath } from './segment.ts'
 
 /** New index entries are appended to the files once there are this many. */

@@ -2,7 +2,7 @@
 import type { Offset } from '../base/domain/ids.ts'
 import type { Cleaned } from './cleaned-file.ts'
 import type { LogDamage } from './recovery.ts'
-import type { ScannedIndex } from './scan.ts'
+import type { Output } from './segment-swap.ts'
 
 /** What the log's owner requests. The log keeps the object until the round ends, so it must not change. */
 export interface Round {
@@ -93,11 +93,6 @@ export interface Copied extends Left {
   readonly state: 'copied'
   /** Describes the synced file `<base>.log.new`. Undefined if nothing changed, in which case there is no such file. */
   readonly output: Output | undefined
-}
-
-export interface Output extends ScannedIndex {
-  readonly modifiedMs: number
-  readonly hasAborted: boolean
 }
 
 /** The expected ways in which a step can end early. They are values, because they cross threads. */

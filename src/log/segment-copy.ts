@@ -12,7 +12,8 @@ import { type Gap, gapBatch, isGap } from '../record/gap-batch.ts'
 import { baseOffsetOf, isControl, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../record/record-batch.ts'
 import type { Pace } from './input-batches.ts'
 import { segmentSpanMax } from './offset-index.ts'
-import { type Input, Interruption, type MapRequest, type Output } from './round.ts'
+import { type Input, Interruption, type MapRequest } from './round.ts'
+import type { Output } from './segment-swap.ts'
 import { copyPath, segmentPath } from './segment.ts'
 
 const writeBytes = 1 << 20

@@ -177,7 +177,9 @@ export class Reading {
       size = batchBytesOf(bytes, at)
       if (nextOffsetOf(bytes, at) <= offset) continue
       // File ids recur, so the position may come from an earlier file. Reading on would skip records.
-      if (this.#hiddenBytes === 0 && baseOffsetOf(bytes, at) > offset) return this.#finish(replacedError(this.#open.key))
+      if (this.#hiddenBytes === 0 && baseOffsetOf(bytes, at) > offset) {
+        return this.#finish(replacedError(this.#open.key))
+      }
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
       if (!this.#isLeftOut(bytes, at)) break
       this.#skip(bytes, at, size)
@@ -238,7 +240,11 @@ export class Reading {
     const passed = error === undefined && this.#hiddenBytes > 0
     this.#reader.finished(this.#open, this.#plan, passed ? this.#hiddenEndOffset : -1, this.#hiddenEnd)
     if (error !== undefined) return this.#reader.failed(error, this.#open.key, this.#plan, this.#done)
-    this.#done(undefined, passed ? fillerLease(this.#plan.offset, this.#hiddenEndOffset, this.#hiddenTerm) : undefined, 0)
+    this.#done(
+      undefined,
+      passed ? fillerLease(this.#plan.offset, this.#hiddenEndOffset, this.#hiddenTerm) : undefined,
+      0
+    )
   }
 }
 

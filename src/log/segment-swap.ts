@@ -10,10 +10,15 @@
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { type Disk, isDiskFull } from '../disk/disk.ts'
-import type { Output } from './round.ts'
-import type { Scan } from './scan.ts'
+import type { Scan, ScannedIndex } from './scan.ts'
 import { removeSegments, saveIndexes } from './segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from './segment.ts'
+
+/** Describes a complete, synced copy. */
+export interface Output extends ScannedIndex {
+  readonly modifiedMs: number
+  readonly hasAborted: boolean
+}
 
 /** A swap failed after its rename had begun. Only recovery can tell which files are the log. */
 export class SwapError extends Error {

@@ -112,9 +112,13 @@ export async function findTimestamp (
       if (!isMissing(error)) throw error
       return undefined
     })
-    // Files are opened by path, so the result holds only if the segments up to it are still the planned ones.
-    const relevant = segments.filter(({ base }) => plan.timestamp === Infinity || base <= (found?.offset ?? Infinity))
-    if (await areCurrent(disk, plan.directory, relevant)) return await searching
+    // Files are opened by path, so the result holds only if the searched segments are still the planned ones.
+    const searched = plan.timestamp === Infinity
+      ? segments
+      : segments.filter(({ base, maxTimestamp = Infinity }) =>
+        maxTimestamp >= plan.timestamp && base <= (found?.offset ?? Infinity)
+      )
+    if (await areCurrent(disk, plan.directory, searched)) return await searching
     segments = await currentViews(disk, plan.directory, segments)
   }
   throw new Error(`the segments in ${plan.directory} keep changing`)
@@ -140,7 +144,14 @@ async function currentViews (disk: Disk, directory: string, views: readonly Segm
     current.push(
       view?.fileId === stat.id
         ? view
-        : { base, fileId: stat.id, size: stat.size, maxTimestamp: undefined, maxTimestampOffset: base, start: undefined }
+        : {
+          base,
+          fileId: stat.id,
+          size: stat.size,
+          maxTimestamp: undefined,
+          maxTimestampOffset: base,
+          start: undefined
+        }
     )
   }
   return current

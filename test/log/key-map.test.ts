@@ -1,0 +1,26 @@
+import t from 'tap'
+import { KeyMap } from '../../src/log/key-map.ts'
+
+function keyOf (text: string): [view: DataView, at: number, length: number] {
+  return [new DataView(new TextEncoder().encode(`?${text}`).buffer), 1, text.length]
+}
+
+t.test('the map keeps every key while it grows, and still updates them when it is full', async t => {
+  const map = new KeyMap({ bytesMax: 2 << 20, keysMax: Infinity, seed: 7 })
+  const name = (index: number): string => String(index).padStart(36, 'k')
+  let count = 0
+  while (map.put(...keyOf(name(count)), 2 ** 40 + count)) count++
+  t.equal(count, Math.floor((2 << 20) * 7 / 8 / 44))
+  t.ok(Array.from({ length: count }).every((_, index) => map.get(...keyOf(name(index))) === 2 ** 40 + index))
+  t.equal(map.get(...keyOf(name(count))), -1)
+  t.ok(map.put(...keyOf(name(0)), 2 ** 40 + count))
+  t.notOk(map.put(...keyOf(name(0)), 2 ** 41), 'an offset too far from the first needs another round')
+  t.equal(map.get(...keyOf(name(0))), 2 ** 40 + count)
+})
+
+t.test('keys that differ only in trailing zeros are different', async t => {
+  const map = new KeyMap({ bytesMax: 256, keysMax: 6, seed: 0 })
+  const keys = ['', '\0', '\0\0', '\0\0\0', '\0\0\0\0', '\0\0\0\0\0']
+  keys.forEach((key, offset) => map.put(...keyOf(key), offset))
+  t.same(keys.map(key => map.get(...keyOf(key))), [0, 1, 2, 3, 4, 5])
+})
