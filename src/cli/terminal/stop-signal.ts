@@ -30,7 +30,7 @@ export function onStopSignal (stop: (exitCode: number) => void): () => void {
 /** Turns the first stop signal into an aborted `signal`, until `release` is called. */
 export class StopSignal {
   readonly #controller = new AbortController()
-  readonly signal = this.#controller.signal
+  readonly signal: AbortSignal = this.#controller.signal
   /** The exit code for the signal, once it has arrived. */
   code: number | undefined
   readonly release = onStopSignal(code => {
