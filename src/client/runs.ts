@@ -1,10 +1,10 @@
 /**
- * Tracks the runs of one consumer or of a whole client, and drains them on `close`. A run is a call that executes the
- * program's handlers.
+ * A run is a call that executes the program's handlers, such as `consumer.run`. This class tracks the runs of one
+ * consumer or of a whole client, so that `close` can wait for them.
  *
  * ```
- *  close() -> stop: no new message -> handlers end -> commit -> leave the group -> the client's own drain -> closed
- *          \-> timeout -> expired: handlers are abandoned -> commit and leave, if that is quick -------------^
+ *  close() -> stop: no new message -> handlers end -> commit -> leave the group -> flush the producers --> closed
+ *          \-> timeout -> expired: handlers are abandoned -> commit and leave, if that is quick -----------^
  * ```
  */
 import { AsyncLocalStorage } from 'node:async_hooks'

@@ -42,7 +42,10 @@ export interface ReadPlan {
   readonly memory: Uint8Array | undefined
 }
 
-/** This many of a log's newest bytes are assumed to be in the page cache, because they were written recently. */
+/**
+ * This many of the newest bytes of the active segment are assumed to be in the page cache, because they were written
+ * recently.
+ */
 const hotBytes = 32 << 20
 
 /**

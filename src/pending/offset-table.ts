@@ -12,7 +12,10 @@ const pageSlotsMin = 64
 const pageSlotsMax = 4096
 /** The maximum load factor of a page. Above it, probe sequences get long. */
 const loadMax = 0.75
-/** The load factor of preallocated pages. It leaves a margin for random variation, so that no page splits at once. */
+/**
+ * The load factor of preallocated pages. It is below `loadMax` because hashes fill pages unevenly, and no page should
+ * split while the reserved entries are added.
+ */
 const reservedLoad = 0.7
 
 interface Page {

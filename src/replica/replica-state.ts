@@ -27,8 +27,7 @@ export interface DerivedState {
    */
   readonly appliedEnd?: Offset
   /**
-   * The offset from which the owner needs the log's files, even if they lie below the log start. Omitted if it needs
-   * none.
+   * Log files from this offset on must be kept, even below the log start. Omitted if the owner needs none.
    */
   readonly keptFrom?: number
   /** Called if batches after the restored snapshot were deleted, and so could not be applied. */

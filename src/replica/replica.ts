@@ -481,8 +481,8 @@ export class Replica {
   }
 
   /**
-   * Propagates Raft's state to the amnesia notes and the log, passes on the target, and schedules the next tick. Called
-   * after every event.
+   * Runs after every event. It clears the stored record of lost writes once Raft has caught up, advances the log's high
+   * watermark, gives a leader the membership that the controller wants, and schedules a tick if one is needed.
    */
   #settle (): void {
     const raft = this.#raft

@@ -25,7 +25,10 @@ const maintenanceMs = 1000
 export const retentionPace = { checkMs: 30_000 } // shorter in simulations, which last a minute
 /** The bytes appended between two snapshots of the producer state. This roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
-/** A producer that has not written for this long is expired. Clients stop retrying long before. */
+/**
+ * A producer expires once the timestamp of its newest batch is this old, unless it has an open transaction or wrote
+ * recently. Clients stop retrying long before.
+ */
 const producerIdleMsMax = 24 * 3600 * 1000
 /**
  * A producer that writes old timestamps is kept for one or two such periods, which is longer than clients retry by

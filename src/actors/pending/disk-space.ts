@@ -102,7 +102,10 @@ export class DiskSpace {
     return this.#allows(this.relocationBytes)
   }
 
-  /** Records that a relocation round is about to write `bytes` bytes. */
+  /**
+   * Records that live records of `bytes` bytes are about to be copied to the end of the log, and the free space that is
+   * expected once their old segments are deleted.
+   */
   roundBegun (bytes: number): void {
     const slack = Math.max(bytes / 2, spaceLimits.floorBytesMin / 256)
     this.#round = { at: this.#measuredAt, freeBytes: Math.min(this.#free, this.#reserve) - slack }

@@ -108,7 +108,7 @@ export const peerRejectionReasons = [
  */
 export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer', 'too-large'] as const
 
-/** The beanstalkd commands that are counted, in the order of beanstalkd's `stats`, which omits the last two. */
+/** The beanstalkd commands that are counted, in the order of beanstalkd's `stats`, which ends before `reserve-job`. */
 export const jobCommands = [
   'put',
   'peek',

@@ -26,7 +26,8 @@ export function readText (bytes: Uint8Array, start: number, length: number): str
     if (i === length) return known
   }
   const text = decoder.decode(bytes.subarray(start, start + length))
-  // Equal lengths mean ASCII or replacement characters. The latter equal no byte, so they never cause a false hit.
+  // Only text with one character per byte is cached, because the lookup compares them one to one. Invalid bytes decode
+  // to U+FFFD, which matches no byte.
   if (text.length === length) table[slot] = text
   return text
 }

@@ -10,7 +10,7 @@ export interface Flag extends Word {
 }
 
 export interface Place {
-  /** The command typed so far, such as `topic list`. It is empty at the start of the line. */
+  /** The words that name this command, such as `topic list`. The root command has none. */
   readonly command: string
   /** The subcommands or argument values that can follow. */
   readonly words: readonly Word[]

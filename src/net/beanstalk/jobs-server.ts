@@ -30,8 +30,8 @@ const sharedReadBytes = 68 * 1024
  * one read in the backlog. Clients that do not fit into the backlog are disconnected.
  */
 const backlogShare = 4
-/** `stats` omits the last two counted commands, because beanstalkd's own statistics lack them. */
-const shownCommands = jobCommands.length - 2
+/** `stats` shows only the commands that beanstalkd's own statistics have, which come first. */
+const shownCommands = jobCommands.indexOf('reserve-job')
 
 export interface JobsServerOptions extends ConnectionCapacity {
   /** The maximum size of a job body. */

@@ -32,7 +32,7 @@ export interface Chunk {
   readonly view: DataView
   /** The exclusive end of the written bytes. */
   filled: number
-  /** The written bytes that belong to small frames. */
+  /** How many of the `filled` bytes belong to small frames. */
   smallBytes: number
   frames: number
 }
