@@ -18,6 +18,8 @@ export function underReplicated (placed: readonly Placed[]): Placed[] {
   return placed.filter(({ replicas, inSync }) => replicas.some(id => !inSync.includes(id)))
 }
 
+const leaderless = (placed: readonly Placed[]): Placed[] => placed.filter(({ leader }) => leader < 0)
+
 export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], moving: readonly Moving[]): object {
   const { throttleTimeMs, errorCode, errorMessage, controllerId, voters, observers, brokers, ...rest } = status
   return {
@@ -28,6 +30,7 @@ export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], 
       observers: observers.map(member => withLag(member, status))
     },
     brokers: brokers.map(broker => ({ ...broker, state: stateOf(broker) })),
+    leaderlessPartitions: leaderless(placed),
     underReplicatedPartitions: underReplicated(placed),
     moving
   }
@@ -47,7 +50,6 @@ export function statusAsText (
     moving: allMoving.filter(({ topic }) => internalTopics.has(topic) === internal)
   })
   const { placed, moving } = listsInternal ? { placed: allPlaced, moving: allMoving } : select(false)
-  const behind = underReplicated(placed)
   const lines = [
     `cluster ${clusterId}  ${plural(brokers.length, 'broker')}  feature level ${featureLevel}`,
     printable(`controller ${nameOf(controllerId, brokers)}  term ${term}  high watermark ${highWatermark}`),
@@ -73,9 +75,12 @@ export function statusAsText (
     }
   }
   lines.push(members.toString())
-  if (behind.length > 0) {
+  for (
+    const [kind, list] of [['leaderless', leaderless(placed)], ['under-replicated', underReplicated(placed)]] as const
+  ) {
+    if (list.length === 0) continue
     const table = new Table(['topic', 'partition', 'leader', 'replicas', 'in sync', 'behind'])
-    for (const { topic, partition, leader, replicas, inSync } of behind.slice(0, rowsMax)) {
+    for (const { topic, partition, leader, replicas, inSync } of list.slice(0, rowsMax)) {
       table.push([
         topic,
         partition,
@@ -85,7 +90,7 @@ export function statusAsText (
         replicas.filter(id => !inSync.includes(id)).join(' ')
       ])
     }
-    lines.push('under-replicated partitions', table.toString(), ...more(behind.length))
+    lines.push(`${kind} partitions`, table.toString(), ...more(list.length))
   }
   if (moving.length > 0) {
     const table = new Table(['topic', 'partition', 'will be on', 'come', 'go'])
@@ -98,8 +103,7 @@ export function statusAsText (
 }
 
 function countsAsText (whose: string, { placed, moving }: Partitions): string {
-  const leaderless = placed.filter(({ leader }) => leader < 0).length
-  return `${plural(placed.length, 'partition')}${whose}: ${leaderless} without a leader, ${
+  return `${plural(placed.length, 'partition')}${whose}: ${leaderless(placed).length} without a leader, ${
     underReplicated(placed).length
   } under-replicated, ${moving.length} moving`
 }

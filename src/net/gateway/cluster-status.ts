@@ -98,8 +98,9 @@ export interface OwnPartitions {
   readonly underReplicated: number
 }
 
-export function ownPartitions ({ brokers, self }: ClusterImage, topics: Iterable<TopicImage>): OwnPartitions {
-  const live = new Set(brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId))
+export function ownPartitions (cluster: ClusterImage, topics: Iterable<TopicImage>): OwnPartitions {
+  const { self } = cluster
+  const live = liveBrokers(cluster)
   const counts = { leaderless: 0, underReplicated: 0 }
   for (const { partitions } of topics) {
     for (const partition of partitions) {
@@ -112,6 +113,18 @@ export function ownPartitions ({ brokers, self }: ClusterImage, topics: Iterable
     }
   }
   return counts
+}
+
+/** Counts the partitions of the whole cluster that have no live leader, like Kafka's OfflinePartitionsCount. */
+export function offlinePartitions (cluster: ClusterImage, topics: Iterable<TopicImage>): number {
+  const live = liveBrokers(cluster)
+  let count = 0
+  for (const { partitions } of topics) count += partitions.filter(({ leader }) => !live.has(leader)).length
+  return count
+}
+
+function liveBrokers ({ brokers }: ClusterImage): Set<NodeId> {
+  return new Set(brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId))
 }
 
 function holdersOf ({ replicas, adding, removing }: PartitionImage): readonly NodeId[] {

@@ -3,7 +3,13 @@ import type { BrokerConfig } from '../../base/config/config.ts'
 import { type Metric, metrics } from '../../base/metrics/metrics.ts'
 import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import { apis } from '../../protocol/apis.ts'
-import { clusterStatus, orderedSlots, type OwnPartitions, ownPartitions } from '../gateway/cluster-status.ts'
+import {
+  clusterStatus,
+  offlinePartitions,
+  orderedSlots,
+  type OwnPartitions,
+  ownPartitions
+} from '../gateway/cluster-status.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { GroupLagReader } from './group-lag.ts'
 import { type Health, healthOf } from './health.ts'
@@ -59,7 +65,7 @@ export class BrokerPages implements HttpPages {
     const [groups, tubes] = await Promise.all([this.#groupLag.read(), readTubes(this.#gateway, config.metricsTubes)])
     const isController = metadata.cluster.controller === broker.nodeId
     const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
-    const partitions = this.ownPartitions()
+    const partitions = { ...this.ownPartitions(), offline: offlinePartitions(metadata.cluster, metadata.topics()) }
     return await metricsPage(counters, apiName, { version, isController, partitions, topics, slots, groups, tubes })
   }
 

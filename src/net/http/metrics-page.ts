@@ -19,7 +19,7 @@ interface Sample {
 export interface BrokerFacts {
   readonly version: string
   readonly isController: boolean
-  readonly partitions: OwnPartitions
+  readonly partitions: OwnPartitions & { readonly offline: number }
   /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
   /**
@@ -85,6 +85,10 @@ export async function metricsPage (
   add('ringmq_active_controller', 'gauge', 'Whether the active controller of the cluster is here', [{
     labels: {},
     value: Number(isController)
+  }])
+  add('ringmq_offline_partitions', 'gauge', 'Partitions of the whole cluster that have no leader', [{
+    labels: {},
+    value: partitions.offline
   }])
   add('ringmq_leaderless_partitions', 'gauge', 'Partitions with a replica on this broker that have no leader', [{
     labels: {},

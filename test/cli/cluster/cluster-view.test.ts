@@ -1,5 +1,5 @@
 import t from 'tap'
-import { statusAsText } from '../../../src/cli/cluster/cluster-view.ts'
+import { statusAsJson, statusAsText } from '../../../src/cli/cluster/cluster-view.ts'
 import type { ClusterStatus, Placed } from '../../../src/client/admin/cluster-admin.ts'
 
 const status = {
@@ -35,4 +35,11 @@ t.test('partitions of internal topics are counted apart, and listed where the us
     /1 moving\n[\s\S]*under-replicated partitions\n[\s\S]*│ __consumer_offsets │[\s\S]*moving partitions\n[\s\S]*│ __consumer_offsets │/
   )
   t.notMatch(statusAsText(status, partitions.slice(0, 1), []), /internal/)
+})
+
+t.test('a leaderless partition is named, although its only replica counts as in sync', async t => {
+  const offline = { ...placed('orders', false, -1), replicas: [1] }
+  t.match(statusAsText(status, [offline], []), /leaderless partitions\n[\s\S]*│ orders +│ 0 +│ none +│ 1 +│/)
+  t.match(statusAsJson(status, [offline], []), { leaderlessPartitions: [offline] })
+  t.notMatch(statusAsText(status, [placed('orders', false, 1)], []), /leaderless/)
 })

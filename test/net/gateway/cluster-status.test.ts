@@ -1,5 +1,5 @@
 import t from 'tap'
-import { clusterStatus, ownPartitions } from '../../../src/net/gateway/cluster-status.ts'
+import { clusterStatus, offlinePartitions, ownPartitions } from '../../../src/net/gateway/cluster-status.ts'
 import { brokerImage, clusterImage, partitionImage } from '../network-kit.ts'
 
 const cluster = clusterImage([brokerImage(2, { fenced: true }), brokerImage(1, { rack: 'a' }), brokerImage(3)], {
@@ -90,6 +90,7 @@ t.test('what a broker says of the partitions that it holds', async t => {
     partitionImage({ leader: -1, replicas: [3], isr: [] })
   ]
   t.strictSame(ownPartitions(own, [topic('a', partitions)]), { leaderless: 2, underReplicated: 1 })
+  t.equal(offlinePartitions(own, [topic('a', partitions)]), 3, 'offline partitions include those held elsewhere')
 })
 
 t.test('an empty cluster', async t => {

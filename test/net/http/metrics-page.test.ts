@@ -6,7 +6,7 @@ import { metricsPage } from '../../../src/net/http/metrics-page.ts'
 const facts = {
   version: '1.2.3',
   isController: true,
-  partitions: { leaderless: 4, underReplicated: 5 },
+  partitions: { leaderless: 4, underReplicated: 5, offline: 6 },
   topics: new Map([['orders', [1, 2, 3, 9, 0]]]),
   slots: new Map(),
   groups: undefined,
@@ -37,6 +37,7 @@ t.test('the page sums threads and shows them', async t => {
     'ringmq_errors_total{class="storage"} 0',
     'ringmq_build_info{version="1.2.3"} 1',
     'ringmq_active_controller 1',
+    'ringmq_offline_partitions 6',
     'ringmq_leaderless_partitions 4',
     'ringmq_under_replicated_partitions 5',
     'ringmq_topic_appended_records_total{topic="orders"} 1',
