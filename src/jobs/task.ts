@@ -262,7 +262,7 @@ export class Task<T> {
     const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
     const run: TaskRun = { job, signal, postpone: delay => this.#postpone(job, delay) }
     const handler = { owners: [this, this.#queue], isRunning: true }
-    const call = (): unknown => this.#handler(this.#serializer.deserialize(job.body), run)
+    const call = (): unknown => this.#handler(this.#valueOf(job), run)
     try {
       await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
       return { to: 'deleted' }
@@ -276,6 +276,16 @@ export class Task<T> {
       return { to: 'buried' }
     } finally {
       handler.isRunning = false
+    }
+  }
+
+  #valueOf ({ id, topic, body }: Job): T {
+    try {
+      return this.#serializer.deserialize(body)
+    } catch (cause) {
+      if (this.#serializer !== json) throw cause
+      const message = `job ${id} of ${topic} is not JSON; put JSON, or give the task a \`serializer\` option`
+      throw new RingMQError('DESERIALIZER_FAILED', message, { cause })
     }
   }
 

@@ -39,6 +39,18 @@ t.test('values go through their serializer to the handler, and their jobs are de
   t.strictSame([sums, names], [[3, 3], ['ANNA']])
 })
 
+t.test('the error for a body that is not JSON names the job, its topic and the option', async t => {
+  await using queue = await new JobQueue().start()
+  const { promise: failure, resolve: onError } = Promise.withResolvers<unknown>()
+  new Task(queue, { topic: 'emails', handler: () => t.fail('the handler ran'), onError }).start()
+  await queue.put('emails', 'welcome anna')
+  t.match(await failure, {
+    code: 'DESERIALIZER_FAILED',
+    message: /^job 1 of emails is not JSON; .*`serializer`/,
+    cause: { name: 'SyntaxError' }
+  })
+})
+
 t.test('a job that fails is tried again, and buried in the end', async t => {
   await using queue = await new JobQueue().start()
   const attempts: number[] = []

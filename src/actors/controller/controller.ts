@@ -389,7 +389,7 @@ export class Controller implements Actor<ControllerMessage> {
         rejection(
           request,
           reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE,
-          reason ?? 'no active controller is known at this moment'
+          reason ?? 'no active controller is known at this moment; a majority of the brokers may be down'
         ),
         this.#out
       )

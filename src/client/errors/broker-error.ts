@@ -1,6 +1,9 @@
 import { ErrorCode, errorName, isRetriable } from '../../base/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
+/** The errors that persist while a cluster has no majority. */
+const outages = new Set(['NOT_LEADER_OR_FOLLOWER', 'LEADER_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
+
 /** An error that a broker returned. Its code is Kafka's name for the error, or the number if the name is unknown. */
 export class BrokerError extends RingMQError {
   override name = 'BrokerError'
@@ -8,7 +11,8 @@ export class BrokerError extends RingMQError {
   /** @param detail  the broker's error message, if any */
   constructor (errorCode: number, detail: string | null = null, canRetry: boolean = isRetriable(errorCode)) {
     const code = errorName(errorCode)
-    super(code, detail ?? code.toLowerCase().replaceAll('_', ' '), { canRetry })
+    const hint = outages.has(code) ? '; the leader or a majority of the brokers may be down' : ''
+    super(code, detail ?? code.toLowerCase().replaceAll('_', ' ') + hint, { canRetry })
   }
 }
 

@@ -75,7 +75,7 @@ export class PeerCalls {
         },
         discovered,
         join: (from, correlation) =>
-          from.reject(correlation, RejectReason.unavailable, 'this broker belongs to no cluster yet'),
+          from.reject(correlation, RejectReason.unavailable, 'the receiving broker belongs to no cluster yet'),
         welcomed: () => {},
         sought,
         received: () => {},

@@ -238,7 +238,7 @@ export class Incoming implements FrameHandler {
         const body = decodeUntrusted(bytes.subarray(start + headerBytes, end))
         if (typeof body !== 'object' || body === null) throw new ProtocolError('a join without a registration')
         if (host.identity === undefined) {
-          this.reject(correlation, RejectReason.unavailable, 'this broker belongs to no cluster yet')
+          this.reject(correlation, RejectReason.unavailable, 'the receiving broker belongs to no cluster yet')
         } else host.join(this, correlation, body)
         break
       }
@@ -261,7 +261,7 @@ export class Incoming implements FrameHandler {
     if (this.#requestCount > 0) return this.close(RejectReason.malformed, 'a hello after a request', correlation)
     if (identity === undefined) {
       this.#reception.host.sought?.(hello.clusterId)
-      return this.close(RejectReason.unavailable, 'this broker belongs to no cluster yet', correlation)
+      return this.close(RejectReason.unavailable, 'the receiving broker belongs to no cluster yet', correlation)
     }
     const description = `${hello.nodeName} says hello as member ${hello.from} of cluster ${hello.clusterId}`
     const version = Math.min(hello.versionMax, protocolRange.max)

@@ -70,7 +70,11 @@ t.test('without an active controller the answer is an error on which clients ask
   cluster.depose()
   for (const node of cluster.nodes) {
     t.match(created(cluster, node, create('orders', 3)), {
-      results: [{ name: 'orders', errorCode: ErrorCode.NOT_CONTROLLER }]
+      results: [{
+        name: 'orders',
+        errorCode: ErrorCode.NOT_CONTROLLER,
+        errorMessage: /a majority of the brokers may be down/
+      }]
     })
     t.match(created(cluster, node, { kind: 'allocate-producer-id' }), {
       errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE

@@ -53,7 +53,7 @@ t.test('a member says who it is, and so does a broker that is none yet', async t
   )
   await t.rejects(
     calls.join(at, { nodeName: 'x' }, longMs),
-    /rejected \(unavailable\): this broker belongs to no cluster yet/
+    /rejected \(unavailable\): the receiving broker belongs to no cluster yet/
   )
   const peer = await RawPeer.connect(t, responding)
   peer.write(helloFrame(hello(broker)))
