@@ -20,6 +20,7 @@ import {
   type Shard,
   takeTransactionCounts
 } from './coordinator-shards.ts'
+import { countRound, measureCompaction } from './compaction-metrics.ts'
 import { partitionConfig } from './partition-config.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
@@ -131,6 +132,7 @@ export class PartitionFactory {
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
     this.#measureTransactions()
+    measureCompaction(row, this.#open.values().map(({ actor }) => actor))
   }
 
   #measureTransactions (): void {
@@ -250,6 +252,7 @@ export class PartitionFactory {
         state: derived,
         config,
         configOf,
+        awaitsSettings: context.init.raftAddress !== undefined,
         pendingBytesMax,
         returningIdEnd: spec.returningIdEnd,
         traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
@@ -310,7 +313,7 @@ export class PartitionFactory {
 
   /** @param closes  returns whether the partition is closing, which is not logged as a loss of leadership */
   #metricsOf ({ topic, topicId, partition }: PartitionSpec, closes: () => boolean): PartitionMetrics {
-    const { leaders, logger, metrics: row, topics } = this.#options
+    const { clock, leaders, logger, metrics: row, topics } = this.#options
     const counts = topics.of(topicId)
     return {
       appended: (batches, records, bytes) => {
@@ -334,6 +337,7 @@ export class PartitionFactory {
         row.add(metrics.pendingDelivered)
         row.observe(metrics.pendingLateSeconds, lateMs / 1000)
       },
+      compacted: outcome => countRound(row, outcome, clock.wallMs()),
       cancelled: () => row.add(metrics.pendingCancelled),
       undelivered: count => row.add(metrics.pendingRetried, count),
       abortedLost: (producerId, epoch) =>

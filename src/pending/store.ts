@@ -4,15 +4,17 @@
  * no decisions: an entry for an unknown row is skipped.
  *
  * ```
- *  put, relocated         create or overwrite the row
- *  change                 set columns
- *  deliver, end           remove the row
- *  joined entries         wait for the next batch: applied if it has the same term, and otherwise dropped
- *  put in a transaction   creates `open` rows; the commit marker makes them `waiting`, an abort marker removes them
+ *  put, relocated          create or overwrite the row
+ *  change                  set columns
+ *  deliver, end            remove the row
+ *  joined entries          wait for the next batch: applied if it has the same term, and otherwise dropped
+ *  joined put, then a gap  dropped: compaction has removed the batch that gave it its ids, after its rows had ended
+ *  put in a transaction    creates `open` rows; the commit marker makes them `waiting`, an abort marker removes them
  * ```
  */
 import { PendingStatus } from '../base/domain/pending-status.ts'
 import { ControlType } from '../record/control-types.ts'
+import { isGap } from '../record/gap-batch.ts'
 import { controlTypeOf, hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
 import {
   baseOffsetOf,
@@ -109,7 +111,7 @@ export class PendingStore {
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
       // Joined entries belong to the producer of the batch that follows them.
-      if (joined.term === term) {
+      if (joined.term === term && !(joined.type === ControlType.put && isGap(batches, at))) {
         this.#take(
           joined.type,
           joined.batch,

@@ -81,7 +81,10 @@ export class Follower {
       else port.truncate(conflict)
       return
     }
-    if (message.endOffset > log.endOffset) port.append(message.batches, log.endOffset)
+    if (message.endOffset > log.endOffset) {
+      if (!port.accepts(message.edition)) return
+      port.append(message.batches, log.endOffset)
+    }
     this.#verify(Math.max(from, message.endOffset) as Offset, message.highWatermark)
     this.#checkAmnesiaEnd(message.highWatermark)
     const awaitsDisk = log.durableEnd < this.#verified
@@ -169,7 +172,8 @@ export class Follower {
 
   /**
    * Returns the first offset at which this log conflicts with the leader's entries `[from, end)`, which all belong to
-   * `term`; {@link none} if there is no conflict. The same offset and term imply the same batch.
+   * `term`; {@link none} if there is no conflict. The same offset and term imply the same original batch, which
+   * either member may have compacted since.
    */
   #conflict (from: Offset, end: Offset, term: Term): Offset {
     const { log } = this.#raft

@@ -41,6 +41,14 @@ export interface Voted extends Between {
   readonly granted: boolean
 }
 
+/** Identifies a version of the part of a compacted log from which tombstones may have been purged. */
+export interface Edition {
+  /** The exclusive end of that part; above 0. */
+  readonly purgeTo: Offset
+  /** Batches from logs with the same id fit together. */
+  readonly id: number
+}
+
 /**
  * Carries batches from `offset` on. The response is {@link EntriesAppended}, sent once they are durable, or at once if
  * the logs do not match.
@@ -58,6 +66,8 @@ export interface AppendEntries extends Between {
   readonly highWatermark: Offset
   /** Consecutive whole batches, stamped with offset and term. The bytes are valid only while the message is handled. */
   readonly batches: readonly Uint8Array[]
+  /** Set only if the batches begin in the purged part of a compacted log. */
+  readonly edition?: Edition
 }
 
 export interface EntriesAppended extends Between {

@@ -1,7 +1,7 @@
 /** The interfaces that the Raft state machine needs from its host: a view of the log, and a port for its effects. */
 import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { Configuration } from './configuration.ts'
-import type { RaftMessage } from './messages.ts'
+import type { Edition, RaftMessage } from './messages.ts'
 
 /** Whole batches of one term, as views of the log's memory. They are valid only within the call that requested them. */
 export interface Entries {
@@ -54,7 +54,11 @@ export interface RaftPort {
    * one.
    */
   persist(term: Term, vote: MemberId): void
-  /** Appends the batches that start at or after `from`, which is the log end, and skips earlier ones. */
+  /** Returns the edition of this leader's batches from `offset` on; undefined if they need none. */
+  edition(offset: Offset): Edition | undefined
+  /** Whether batches of this edition may extend the log. If not, the follower drops them as if they had been lost. */
+  accepts(edition: Edition | undefined): boolean
+  /** Appends the part of the batches from `from` on, which is the log end. Only a gap can straddle that offset. */
   append(batches: readonly Uint8Array[], from: Offset): void
   /** Appends one of Raft's own control batches in the current term, and returns its offset. */
   appendLeaderChange(): Offset

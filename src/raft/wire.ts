@@ -12,6 +12,7 @@
  *  voted                                                                                   flag: granted
  *  append-entries      16 offset f64        | 24 highWatermark f64 | 32 endOffset f64    | 40 previousTerm i32
  *                      44 entryTerm i32     | 48 pieces u32        | 52 bytes of each piece u32 … | pieces …
+ *  … with an edition   the same up to 48    | 48 purgeTo f64       | 56 edition f64      | 64 pieces u32 …
  *  entries-appended    16 endOffset f64     | 24 offset f64        | 32 hintTerm i32       flag: 1 rejected, 2 amnesia
  *  heartbeat           16 highWatermark f64 | 24 sentEnd f64       | 32 readRound f64      flag: quiesce
  *  heartbeat-response  16 sentEnd f64       | 24 endOffset f64     | 32 readRound f64
@@ -22,7 +23,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
-import type { AppendEntries, RaftMessage } from './messages.ts'
+import type { AppendEntries, Edition, RaftMessage } from './messages.ts'
 
 const Code = {
   'pre-vote': 1,
@@ -36,11 +37,16 @@ const Code = {
   'reset-log': 9,
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
+/** An `append-entries` with an edition. Only compacted logs send it, so brokers below feature level 9 never see it. */
+const editionCode = 11
+
+const codeOf = (message: RaftMessage): number =>
+  message.kind === 'append-entries' && message.edition !== undefined ? editionCode : Code[message.kind]
 
 const headerBytes = 16
 /** Indexed by code: the size of a message without its pieces or state, and its largest valid flag. */
-const fixedBytes = [0, 28, 16, 28, 16, 52, 36, 40, 40, 36, 16]
-const flagMax = [0, 0, 1, 1, 1, 0, 2, 1, 0, 0, 0]
+const fixedBytes = [0, 28, 16, 28, 16, 52, 36, 40, 40, 36, 16, 68]
+const flagMax = [0, 0, 1, 1, 1, 0, 2, 1, 0, 0, 0, 0]
 
 /**
  * The limit on pieces in one `append-entries`. A leader sends a few MiB at a time, and a batch takes at least 61 bytes.
@@ -49,7 +55,7 @@ const piecesMax = 1 << 20
 
 /** Returns the exact number of bytes that {@link writeRaftMessage} will write. */
 export function raftMessageBytes (message: RaftMessage): number {
-  const fixed = fixedBytes[Code[message.kind]]!
+  const fixed = fixedBytes[codeOf(message)]!
   if (message.kind === 'append-entries') {
     let bytes = fixed + 4 * message.batches.length
     for (let i = 0; i < message.batches.length; i++) bytes += message.batches[i]!.length
@@ -65,7 +71,7 @@ export function raftMessageBytes (message: RaftMessage): number {
  * @returns the position after the message
  */
 export function writeRaftMessage (message: RaftMessage, bytes: Uint8Array, view: DataView, offset: number): number {
-  const code = Code[message.kind]
+  const code = codeOf(message)
   assert(message.from > 0 && message.to > 0 && message.term >= 0, 'a message is between members, in a term')
   view.setUint32(offset, code, true)
   view.setInt32(offset + 4, message.from, true)
@@ -126,18 +132,23 @@ function writeEnd (
 }
 
 function writeEntries (message: AppendEntries, bytes: Uint8Array, view: DataView, offset: number): number {
-  const { batches } = message
+  const { batches, edition } = message
   assert(batches.length <= piecesMax, 'the pieces are within the limit of the receiver')
   view.setFloat64(offset + 16, message.offset, true)
   view.setFloat64(offset + 24, message.highWatermark, true)
   view.setFloat64(offset + 32, message.endOffset, true)
   view.setInt32(offset + 40, message.previousTerm, true)
   view.setInt32(offset + 44, message.entryTerm, true)
-  view.setUint32(offset + 48, batches.length, true)
-  let end = offset + 52 + 4 * batches.length
+  if (edition !== undefined) {
+    view.setFloat64(offset + 48, edition.purgeTo, true)
+    view.setFloat64(offset + 56, edition.id, true)
+  }
+  const sizesAt = offset + fixedBytes[codeOf(message)]!
+  view.setUint32(sizesAt - 4, batches.length, true)
+  let end = sizesAt + 4 * batches.length
   for (let i = 0; i < batches.length; i++) {
     const batch = batches[i]!
-    view.setUint32(offset + 52 + 4 * i, batch.length, true)
+    view.setUint32(sizesAt + 4 * i, batch.length, true)
     bytes.set(batch, end)
     end += batch.length
   }
@@ -159,7 +170,7 @@ export function readRaftMessage (
   if (end - start < headerBytes) return undefined
   const code = bytes[start]!
   const fixed = code === 0 ? undefined : fixedBytes[code]
-  const holdsBytes = code === Code['append-entries'] || code === Code['reset-log']
+  const holdsBytes = code === Code['append-entries'] || code === editionCode || code === Code['reset-log']
   if (fixed === undefined || (holdsBytes ? end - start < fixed : end - start !== fixed)) return undefined
   const flag = bytes[start + 1]!
   const round = view.getUint16(start + 2, true)
@@ -199,7 +210,8 @@ function readKind (
   }
   const second = view.getFloat64(start + 24, true) as Offset
   if (!isOffset(second)) return undefined
-  if (code === Code.heartbeat || code === Code['heartbeat-response'] || code === Code['append-entries']) {
+  const holdsEntries = code === Code['append-entries'] || code === editionCode
+  if (code === Code.heartbeat || code === Code['heartbeat-response'] || holdsEntries) {
     const third = view.getFloat64(start + 32, true) as Offset
     if (!isOffset(third)) return undefined
     if (code === Code.heartbeat) {
@@ -219,9 +231,9 @@ function readKind (
     }
     const previousTerm = view.getInt32(start + 40, true) as Term
     const entryTerm = view.getInt32(start + 44, true) as Term
-    const batches = readPieces(bytes, view, start + 48, end)
+    const batches = readPieces(bytes, view, start + fixedBytes[code]! - 4, end)
     if (previousTerm < 0 || entryTerm < 0 || third < first || batches === undefined) return undefined
-    return {
+    const message: AppendEntries = {
       kind: 'append-entries',
       from,
       to,
@@ -233,6 +245,9 @@ function readKind (
       highWatermark: second,
       batches
     }
+    if (code !== editionCode) return message
+    const edition = readEdition(view, start + 48)
+    return edition === undefined ? undefined : { ...message, edition }
   }
   const otherTerm = view.getInt32(start + 32, true) as Term
   if (otherTerm < 0) return undefined
@@ -259,6 +274,12 @@ function readKind (
     highWatermark: second,
     state: bytes.subarray(start + 36, end)
   }
+}
+
+function readEdition (view: DataView, at: number): Edition | undefined {
+  const purgeTo = view.getFloat64(at, true) as Offset
+  const id = view.getFloat64(at + 8, true)
+  return isOffset(purgeTo) && Number.isSafeInteger(id) && id <= purgeTo ? { purgeTo, id } : undefined
 }
 
 function readPieces (bytes: Uint8Array, view: DataView, start: number, end: number): Uint8Array[] | undefined {

@@ -2,6 +2,7 @@
  * Keeps a replica's amnesia recorded on disk, because the next start could not detect the loss otherwise. If writing or
  * removing a note fails, the change is retried for as long as it still applies.
  */
+import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
 import type { AmnesiaBegun, AmnesiaOver, LogDiverged } from './amnesia-notes.ts'
@@ -27,7 +28,8 @@ export class ReplicaAmnesia {
   lasts: boolean
   /** Whether a note is on disk, or is being written or removed. */
   noted: boolean
-  #divergedAt: Offset | undefined
+  /** Why the log is being discarded; undefined if it is not. */
+  #discardReason: string | undefined
 
   /** @param notes  undefined if amnesia is not recorded on disk */
   constructor (notes: AmnesiaEffects | undefined, lasts: boolean, noted: boolean) {
@@ -58,8 +60,18 @@ export class ReplicaAmnesia {
     if (this.#notes === undefined) {
       throw new Error(`committed entries are never truncated, but the leader conflicts at offset ${offset}`)
     }
-    if (this.#divergedAt === undefined) out.effect(this.#notes.diverged)
-    this.#divergedAt = offset
+    this.discard(
+      `the log diverges from the leader's at offset ${offset}, which was committed here: ` +
+        'other replicas have lost that entry',
+      out
+    )
+  }
+
+  /** Restarts the replica with an empty log. It has amnesia then, so it cannot help to elect a stale candidate. */
+  discard (reason: string, out: Outbox): void {
+    assert(this.#notes !== undefined, 'a log is discarded through a note')
+    if (this.#discardReason === undefined) out.effect(this.#notes.diverged)
+    this.#discardReason = reason
   }
 
   /** @throws when the log must be discarded, so that the actor restarts with an empty log */
@@ -79,13 +91,10 @@ export class ReplicaAmnesia {
         break
       case 'log-diverged':
         if (!message.noted) {
-          this.#divergedAt = undefined
+          this.#discardReason = undefined
           break
         }
-        throw new Error(
-          `the log diverges from the leader's at offset ${this.#divergedAt}, which was committed here: ` +
-            'other replicas have lost that entry, so this log is discarded'
-        )
+        throw new Error(`${this.#discardReason}, so this log is discarded`)
     }
   }
 }

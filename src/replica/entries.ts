@@ -8,6 +8,7 @@ import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import { stalePosition } from '../log/stale-plans.ts'
 import type { AppendEntries } from '../raft/messages.ts'
+import { isGap, trimGap } from '../record/gap-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -66,6 +67,18 @@ export function soundEnd (batches: Uint8Array, offset: Offset, entryTerm: Term):
     next = nextOffsetOf(batches, at)
   }
   return next as Offset
+}
+
+/**
+ * Trims a gap that begins before `offset` at the start of batches that were read from there, for a follower whose log
+ * ends inside that gap. Other batches are returned unchanged, and so is a damaged gap, which must not get a new
+ * checksum.
+ */
+export function trimmedTo (batches: Uint8Array, offset: Offset): Uint8Array {
+  if (batches.length === 0 || baseOffsetOf(batches, 0) >= offset) return batches
+  const isIntactGap = validateStoredBatch(batches, 0, batches.length) === BatchFault.none && isGap(batches, 0)
+  if (!isIntactGap || nextOffsetOf(batches, 0) <= offset) return batches
+  return Buffer.concat([trimGap(batches, 0, offset), batches.subarray(batchBytesOf(batches, 0))])
 }
 
 /**

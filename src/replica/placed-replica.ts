@@ -59,6 +59,7 @@ export class PlacedReplica {
   readonly #announcements: Announcements
   #leads = false
   #isStuck = false
+  #isConfirmed = false
   /** The target of a leadership transfer that waits for {@link PlacedOwner.hasUnrepeatable}. */
   #successor: MemberId | undefined
 
@@ -76,6 +77,10 @@ export class PlacedReplica {
   /** Whether new appends could not have been committed at the last check. */
   get isStuck (): boolean {
     return this.#isStuck
+  }
+  /** Whether an assignment has come from metadata that this broker has confirmed to be current since its start. */
+  get isConfirmed (): boolean {
+    return this.#isConfirmed
   }
   /** The number of in-sync voters at the last check, the leader included. */
   get inSyncCount (): number {
@@ -163,6 +168,7 @@ export class PlacedReplica {
    * is ignored.
    */
   #assign ({ voters, generation, settled, certain }: PartitionAssigned, out: Outbox, now: number): void {
+    this.#isConfirmed ||= certain
     if (generation < this.#announcements.generation) return
     this.#replica.setCertainVoters(settled && certain ? voters : [])
     if (generation === this.#announcements.generation) return

@@ -30,6 +30,8 @@ export interface DerivedState {
    * Log files from this offset on must be kept, even below the log start. Omitted if the owner needs none.
    */
   readonly keptFrom?: number
+  /** The `purgeTo` of the log's newest compaction entry, committed or not. Omitted if the log is never compacted. */
+  readonly purgeTo?: number
   /** Called if batches after the restored snapshot were deleted, and so could not be applied. */
   missed?(): void
   /** Converts another member's snapshot into the one that this replica keeps. */
@@ -90,6 +92,11 @@ export class ReplicaState {
   /** See {@link DerivedState.keptFrom}. */
   get keptFrom (): number {
     return this.#owner.keptFrom ?? Infinity
+  }
+
+  /** See {@link DerivedState.purgeTo}. */
+  get purgeTo (): number {
+    return this.#owner.purgeTo ?? 0
   }
 
   /**

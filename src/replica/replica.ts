@@ -17,17 +17,29 @@ import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts
 import type { Log, LogEvent, LogMessage } from '../log/log.ts'
 import { type Configuration, isJoint, isOnlyVoter, membersOf, noMember } from '../raft/configuration.ts'
 import { isFollowed, type Target } from '../raft/membership.ts'
+import type { Edition } from '../raft/messages.ts'
 import type { RaftPort } from '../raft/ports.ts'
 import type { Progress } from '../raft/progress.ts'
 import { Raft } from '../raft/raft.ts'
 import type { Role } from '../raft/member.ts'
-import { baseOffsetOf, batchBytesOf, lastOffsetDeltaOf, leaderEpochOf, maxTimestampOf } from '../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  lastOffsetDeltaOf,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf
+} from '../record/record-batch.ts'
 import { configurationBatch, leaderChangeBatch } from '../record/control-record.ts'
+import { ControlType } from '../record/control-types.ts'
+import { trimGap } from '../record/gap-batch.ts'
+import { hiddenTypeOf } from '../record/hidden-batch.ts'
 import type { Outbox, TurnEnd, Undeliverable } from '../runtime/actor.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { PeerStatus, RaftIn, RaftOut } from './link-messages.ts'
 import { ReplicaDamage } from './damage.ts'
-import { isSound, joined, soundEnd } from './entries.ts'
+import { Editions } from './editions.ts'
+import { isSound, joined, soundEnd, trimmedTo } from './entries.ts'
 import { ReplicaAmnesia, type AmnesiaMessage } from './amnesia.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { ReplicaOptions } from './options.ts'
@@ -43,6 +55,8 @@ interface EntriesLoaded extends Message {
   readonly kind: 'entries-loaded'
   readonly to: MemberId
   readonly offset: Offset
+  /** The edition when the read was planned. */
+  readonly edition: Edition | undefined
   /** Undefined if no read was made; empty if the files yielded no batch. */
   readonly batches: Uint8Array | undefined
 }
@@ -106,6 +120,7 @@ export class Replica {
   /** The last durable end that was reported to Raft. Other members may rely on it. */
   #durableEnd = 0 as Offset
   readonly #damage: ReplicaDamage
+  readonly #editions: Editions
   /** The state to restore when the log reset in progress completes. */
   #resetTo: Uint8Array | undefined
   readonly #port: RaftPort
@@ -118,6 +133,7 @@ export class Replica {
     this.state = options.state
     this.#amnesia = new ReplicaAmnesia(options.notes, options.amnesia !== undefined, options.noted === true)
     this.#damage = new ReplicaDamage(options.onDamage)
+    this.#editions = new Editions(options.log, options.state)
     this.#votes = new ReplicaVotes(options.votes, options.group)
     this.#port = this.#makePort()
   }
@@ -509,6 +525,8 @@ export class Replica {
         if (vote === this.self) this.#options.onElection()
         this.#votes.save({ term, vote }, this.#out)
       },
+      edition: offset => this.#editions.at(offset, this.term),
+      accepts: edition => this.#accepts(edition),
       append: (batches, from) => this.#appendEntries(batches[0]!, from),
       appendLeaderChange: () => this.#appendControl(leaderChangeBatch(this.self, this.configuration.voters)),
       appendConfiguration: configuration => {
@@ -540,43 +558,64 @@ export class Replica {
     return this.append(batch, this.#out) - 1 as Offset
   }
 
-  /** Appends the leader's batches unchanged. They have already been validated. */
+  #accepts (edition: Edition | undefined): boolean {
+    const verdict = this.#editions.judge(edition, this.#out)
+    if (verdict === 'discard-log') {
+      this.#amnesia.discard(
+        `the log ends at offset ${this.log.logEndOffset}, and the leader's copy of the rest was compacted differently`,
+        this.#out
+      )
+    }
+    return verdict === 'append'
+  }
+
+  /** Appends the leader's batches, which have already been validated. A gap is trimmed to begin at `from`. */
   #appendEntries (batches: Uint8Array, from: Offset): void {
     for (let at = 0; at < batches.length;) {
       const end = at + batchBytesOf(batches, at)
-      if (baseOffsetOf(batches, at) >= from) {
-        const batch = batches.subarray(at, end)
-        this.log.append(batch, leaderEpochOf(batch, 0) as Term, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0))
-        if (this.state.apply(batch)) {
-          // Always sync a configuration. A member that lost one in a power failure could wait for the vote of a removed
-          // replica.
-          this.log.syncAppended()
-          this.#raft!.configured()
-        }
-        this.#owner.appended(batch)
-      }
+      if (baseOffsetOf(batches, at) >= from) this.#appendEntry(batches.subarray(at, end))
+      else if (nextOffsetOf(batches, at) > from) this.#appendEntry(trimGap(batches, at, from))
       at = end
     }
     this.#out.turnEnd()
+  }
+
+  #appendEntry (batch: Uint8Array): void {
+    const { log } = this
+    assert(baseOffsetOf(batch, 0) === log.logEndOffset, 'a replicated batch keeps its offsets')
+    log.append(batch, leaderEpochOf(batch, 0) as Term, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0))
+    if (this.state.apply(batch)) {
+      // Always sync a configuration. A member that lost one in a power failure could wait for the vote of a removed
+      // replica.
+      log.syncAppended()
+      this.#raft!.configured()
+    }
+    // The leader purges tombstones once every member has acknowledged a compaction entry, so that must last too.
+    if (hiddenTypeOf(batch, 0) === ControlType.compaction) log.syncAppended()
+    this.#owner.appended(batch)
   }
 
   #load (to: MemberId, offset: Offset, endOffset: Offset, bytesMax: number): Effect {
     const { tickMs, lagMsMax, electionTicks } = this.#options.timing
     const lags = this.#raft!.leading!.progress.get(to)!.lags(lagMsMax / tickMs, electionTicks)
     const plan = this.log.readStored(offset, bytesMax, Math.min(endOffset, this.log.durableEndOffset) as Offset)
+    const edition = this.#editions.at(offset, this.term)
     return {
       run: post => {
         const done = (batches: Uint8Array | undefined): void =>
-          post({ kind: 'entries-loaded', to, offset, batches } as EntriesLoaded)
+          post({ kind: 'entries-loaded', to, offset, edition, batches } as EntriesLoaded)
         if (plan === undefined) done(undefined)
         else this.#options.readEntries({ ...plan, memory: undefined }, bytesMax, lags, done)
       }
     }
   }
 
-  #loaded ({ to, offset, batches }: EntriesLoaded): void {
+  #loaded ({ to, offset, edition, batches: read }: EntriesLoaded): void {
     const raft = this.#raft!
-    if (batches === undefined) return raft.loaded(to, offset, offset, undefined)
+    if (read === undefined || !this.#editions.isCurrent(edition, offset, this.term)) {
+      return raft.loaded(to, offset, offset, undefined)
+    }
+    const batches = trimmedTo(read, offset)
     const end = soundEnd(batches, offset, this.log.termAt(offset) ?? 0 as Term) ?? offset
     // If the log has deleted these batches meanwhile, they are not damaged, and the leader notices the deletion itself.
     const isSent = end > offset || offset < this.log.firstOffset

@@ -7,6 +7,7 @@ import { Rows, RowState } from '../../src/pending/rows.ts'
 import { RowsReader, RowsWriter } from '../../src/pending/rows-file.ts'
 import { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
+import { gapBatch } from '../../src/record/gap-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { columns, applied, rowsOf, WrittenLog } from './written-log.ts'
@@ -62,6 +63,17 @@ t.test('bodies are found where they stand in the file', async t => {
     return [...file.subarray(position, position + bytes)]
   }
   t.same([bodyOf(id), bodyOf(id + 2), bodyOf(data), bodyOf(data + 1)], [[0, 0, 0], [2, 2, 2], [0, 0, 0], [1, 1, 1]])
+})
+
+t.test('before a gap, a joined put is dropped and a joined delivery counts', async t => {
+  const log = new WrittenLog()
+  const gap = (): number => log.append(gapBatch({ offset: 0, endOffset: 3, term: 1, forgottenMax: -1 }), 1)
+  const id = log.put([1])
+  log.put([2], { flags: joinedFlag })
+  gap()
+  log.write(ControlType.deliver, entries => entries.deliver(id), { flags: joinedFlag })
+  gap()
+  t.equal(applied(log).rows.count, 0)
 })
 
 t.test('joined entries count only with a batch of the same term behind them', async t => {

@@ -112,6 +112,12 @@ export class Member implements RaftPort {
     this.saving = { term, vote }
   }
 
+  edition (): undefined {
+    return undefined
+  }
+  accepts (): boolean {
+    return true
+  }
   isAmnesiaNoted (): boolean {
     return false
   }

@@ -1,7 +1,7 @@
 import fc from '../properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
-import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
+import type { Offset, RaftGroupKey } from '../../src/base/domain/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { AppendEntries, RaftMessage } from '../../src/raft/messages.ts'
 import {
@@ -68,7 +68,7 @@ t.test('what is out of range is no message', async t => {
   }
   for (const message of oneOfEachKind()) {
     rejected(view => view.setUint8(0, 0), message)
-    rejected(view => view.setUint8(0, 11), message)
+    rejected(view => view.setUint8(0, 12), message)
     rejected(view => view.setUint8(0, 255), message)
     rejected(view => view.setUint8(1, 3), message)
     if (message.kind !== 'entries-appended') rejected(view => view.setUint8(1, 2), message)
@@ -87,6 +87,23 @@ t.test('what is out of range is no message', async t => {
   rejected(view => view.setUint32(52, 0xffffffff, true), message)
   rejected(view => view.setFloat64(32, message.offset - 1, true), message)
   rejected(view => view.setInt32(44, -1, true), message)
+})
+
+t.test('an append carries its edition under a code of its own', async t => {
+  const plain = oneOfEachKind().find(({ kind }) => kind === 'append-entries') as AppendEntries
+  t.equal(written(plain).bytes[0], 5, 'older brokers read an append without an edition')
+  for (const id of [2 ** 40, -7]) {
+    const message = { ...plain, edition: { purgeTo: 2 ** 40 as Offset, id } }
+    const { bytes, view, end } = written(message, 3)
+    t.same([bytes[3], end], [11, 3 + raftMessageBytes(plain) + 16])
+    t.same(readRaftMessage(bytes, view, 3, end), message)
+    for (let cut = 3; cut < end; cut++) t.equal(readRaftMessage(bytes, view, 3, cut), undefined)
+    for (const [at, value] of [[48, -1], [48, NaN], [56, 0.5], [56, 2 ** 41]] as const) {
+      const other = written(message)
+      other.view.setFloat64(at, value, true)
+      t.equal(readRaftMessage(other.bytes, other.view, 0, other.end), undefined)
+    }
+  }
 })
 
 t.test('pieces of a message stay apart, and are views', async t => {

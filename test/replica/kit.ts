@@ -77,6 +77,8 @@ export class Node<State extends DerivedState = DerivedState> {
   damages: Array<[offset: number, from: number]> = []
   /** Reads of its files for others. */
   loads = 0
+  /** Decides when the result of such a read arrives. */
+  delayRead: (done: () => void) => void = done => done()
   /** What controller and client of this node got. */
   told: Message[] = []
   replies: Array<Message & { readonly correlation: number }> = []
@@ -205,7 +207,7 @@ export class Node<State extends DerivedState = DerivedState> {
         limits: { inflightBytesMax: 64 << 10, inflightMessagesMax: 2, messageBytesMax: 4 << 10, ...options.limits },
         readEntries: (plan, bytesMax, lags, done) => {
           this.loads++
-          readEntries(plan, bytesMax, lags, done)
+          readEntries(plan, bytesMax, lags, batches => this.delayRead(() => done(batches)))
         },
         amnesia: options.amnesia?.(this) ?? loss,
         alwaysSynced: config.flush === 'always',

@@ -37,9 +37,11 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
       log.endSegment(out)
     }
     if (base >= closedEnd || end > lastStableOffset || unwritten.length === filesMax) break
-    const ranges = transactions.abortedIn(base, end, Infinity).ranges!
+    // Compaction may have merged segments since the snapshot that the state was restored from.
+    const start = Math.max(base, transactions.filedEnd)
+    const ranges = transactions.abortedIn(start, end, Infinity).ranges!
     if (ranges.length > 0 && !segment.hasAborted) unwritten.push({ segment, ranges })
-    else if (unwritten.length === 0) transactions.filed(base, end, ranges.length > 0)
+    else if (unwritten.length === 0) transactions.filed(start, end, ranges.length > 0)
   }
   if (unwritten.length > 0) log.saveAborted(unwritten, out)
 }

@@ -1,9 +1,9 @@
 /**
- * The periodic work on a partition's log: snapshots of the derived state, syncs, checkpoints and retention.
+ * The periodic work on a partition's log: snapshots of the derived state, syncs, checkpoints, retention and compaction.
  *
  * ```
  *  something was appended -> maintenance, each second until one round after the last append
- *  every 30 s             -> retention-check
+ *  every 30 s             -> retention-check; more often for a compacted topic with short-lived segments
  * ```
  * Segments that were kept for pending messages are removed in the maintenance rounds, so that they cannot pile up
  * between two retention checks.
@@ -16,6 +16,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from '../pending/pending.ts'
 import { fileAborted } from './aborted-filing.ts'
 import type { BatchCheck } from './batch-check.ts'
+import type { Compaction } from './compaction.ts'
 import type { Deletions } from './deletions.ts'
 import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -51,8 +52,11 @@ export interface MaintenanceOptions {
   readonly state: PartitionState
   readonly deletions: Deletions
   readonly pending: Pending
+  readonly compaction: Compaction
   readonly check: BatchCheck
   readonly limits: () => PartitionConfig
+  /** See {@link CompactionOptions.hasCurrentSettings}. */
+  readonly hasCurrentSettings: () => boolean
   /** Wall clock in milliseconds at the monotonic moment `now`. */
   readonly wallMs: (now: number) => number
 }
@@ -67,6 +71,7 @@ export class Maintenance {
   readonly #replica: Replica
   readonly #deletions: Deletions
   readonly #pending: Pending
+  readonly #compaction: Compaction
   #isScheduled = false
   /** Whether anything was appended since the last round. */
   #written = false
@@ -88,6 +93,7 @@ export class Maintenance {
     this.#replica = options.replica
     this.#deletions = options.deletions
     this.#pending = options.pending
+    this.#compaction = options.compaction
     this.#snapshotVersion = options.replica.state.configurations.version
     this.#endSeen = options.replica.log.logEndOffset
     this.#recent = { from: this.#endSeen, nextFrom: this.#endSeen, untilMs: -Infinity }
@@ -96,12 +102,18 @@ export class Maintenance {
   }
 
   started (out: Outbox): void {
-    out.timer(retentionPace.checkMs, retentionCheck)
+    out.timer(this.#checkMs, retentionCheck)
+  }
+
+  /** Only the retention check closes segments by age, and only closed segments are compacted. */
+  get #checkMs (): number {
+    const { compaction, segmentMs } = this.#options.limits()
+    return Math.min(retentionPace.checkMs, compaction.isEnabled ? Math.max(maintenanceMs, segmentMs) : Infinity)
   }
 
   receive (message: MaintenanceMessage, out: Outbox, now: number): void {
     if (message.kind === 'maintenance') this.#runRound(out, now)
-    else out.timer(this.#applyRetention(out, now) ? retentionPace.checkMs : 2 * maintenanceMs, retentionCheck)
+    else out.timer(this.#applyRetention(out, now) ? this.#checkMs : 2 * maintenanceMs, retentionCheck)
   }
 
   /**
@@ -113,8 +125,9 @@ export class Maintenance {
     const { log } = this.#replica
     if (log.isWorking) return true
     const isCovered = this.#applyRetention(out, now, Infinity)
+    if (this.#compaction.needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
     if (this.#canSaveSnapshot) log.checkpoint(out, this.#takeSavableSnapshot())
-    return log.isWorking || !isCovered || this.#pending.isDelivering
+    return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking
   }
 
   /** Counts appended bytes towards the next snapshot. */
@@ -147,7 +160,9 @@ export class Maintenance {
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot ||
       this.#isDeletedUnsaved
-    if (this.#written || isWaiting || this.#pending.needsMaintenance) this.#schedule(out)
+    if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
+      this.#schedule(out)
+    }
   }
 
   /**
@@ -167,12 +182,14 @@ export class Maintenance {
     const due = now - this.#checkpointedAt >= maintenanceMs
     if (due && this.#pending.needsMaintenance) {
       if (this.#pending.needsPromptRetention) this.#removeFiles(this.#options.wallMs(now), out)
-      else this.#pending.releaseFiles(out)
+      else this.#pending.releaseFiles(out, this.#compaction.isActive)
     }
     log.maintain(now, out, this.#pending.needsSync)
     if (due) {
       this.#checkpointedAt = now
-      if (this.#isDeletedUnsaved && this.#snapshot === undefined) this.#takeSnapshot()
+      this.#compaction.step(out, now)
+      const needsSnapshot = this.#isDeletedUnsaved || this.#compaction.needsSnapshot
+      if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
       log.checkpoint(out, this.#takeSavableSnapshot())
       this.#fileAborted(out)
       this.#pending.checkSpace(out, now)
@@ -248,17 +265,27 @@ export class Maintenance {
     this.#pending.checkSpace(out, now)
     this.#pending.shrink(out)
     const isCovered = this.#removeFiles(wallMs, out)
+    this.#compaction.check(out, now)
     this.watchLog(out)
     return isCovered
+  }
+
+  /**
+   * Whether retention may delete records. The topic may have become compacted while this broker was away, so retention
+   * waits for current settings. A full disk does not wait, because it may be unable to store them.
+   */
+  mayExpire (): boolean {
+    return this.#options.hasCurrentSettings() || this.#replica.log.rejection === 'full' ||
+      this.#pending.needsPromptRetention
   }
 
   /** @returns false if a segment waits for a snapshot */
   #removeFiles (wallMs: number, out: Outbox): boolean {
     const { log } = this.#replica
-    this.#pending.releaseFiles(out)
+    this.#pending.releaseFiles(out, this.#compaction.isActive)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    log.applyRetention(wallMs, out, this.#options.state.savedEnd, this.#pending.hiddenBytes)
+    log.applyRetention(wallMs, out, this.mayExpire() ? this.#options.state.savedEnd : 0, this.#pending.hiddenBytes)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()

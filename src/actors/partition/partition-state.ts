@@ -1,6 +1,6 @@
 /**
  * The partition state that is derived from the log's batches: the producers' sequences, their transactions, the log
- * start set by deletions, and the deduplication table.
+ * start set by deletions, the compaction entries, and the deduplication table.
  */
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -17,10 +17,12 @@ import {
   producerIdOf
 } from '../../record/record-batch.ts'
 import { ControlType } from '../../record/control-types.ts'
+import { forgottenMaxOf } from '../../record/gap-batch.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { highestJobOf, isInTransaction } from '../../pending/entries.ts'
 import type { DerivedState } from '../../replica/replica-state.ts'
+import { CompactionEntries, type CompactionEntriesSnapshot } from './compaction-entries.ts'
 import { type DedupConfig, Deduplication, type DedupSnapshot } from './deduplication.ts'
 import { LogStarts, type LogStartsSnapshot } from './log-starts.ts'
 import type { DescribedProducer } from './messages.ts'
@@ -43,6 +45,13 @@ type LogSnapshot =
   ]
 /** The format written while the deduplication table has entries. It wraps a snapshot in one of the formats above. */
 type Snapshot = readonly [form: 'partition-3', messages: DedupSnapshot, log: Uint8Array]
+/** The format written once the log is compacted. It wraps a snapshot in any other format. */
+type CompactedSnapshot = readonly [
+  form: 'partition-4',
+  entries: CompactionEntriesSnapshot,
+  forgottenAt: number,
+  rest: Uint8Array
+]
 
 export class PartitionState implements DerivedState {
   readonly producers = new ProducerState(undefined, producerId => this.transactions?.openFrom(producerId) !== undefined)
@@ -51,6 +60,7 @@ export class PartitionState implements DerivedState {
   /** Whether the log was truncated below settled markers. The state must then be rebuilt from the log's files. */
   isOutdated = false
   readonly starts = new LogStarts()
+  readonly compactions = new CompactionEntries()
   /** The offset of the first pending message. Undefined if there never was one, so that the log need not be scanned. */
   pendingFrom: Offset | undefined
   /** The highest job number ever assigned in this partition. */
@@ -84,6 +94,10 @@ export class PartitionState implements DerivedState {
     return Math.min(this.savedEnd, this.pendingFrom === undefined ? Infinity : this.bodiesFrom)
   }
 
+  get purgeTo (): number {
+    return this.compactions.last.purgeTo
+  }
+
   apply (batch: Uint8Array): void {
     if (isMarker(batch, 0)) return this.end(batch, baseOffsetOf(batch, 0))
     if (isControl(batch, 0)) {
@@ -92,7 +106,9 @@ export class PartitionState implements DerivedState {
       // The segments with the original puts may have been removed.
       if (type === ControlType.relocated) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
       if (type === ControlType.repeated) return this.wrote(batch, baseOffsetOf(batch, 0))
+      if (type === ControlType.gap) return this.producers.passGap(baseOffsetOf(batch, 0), forgottenMaxOf(batch, 0))
       const control = controlRecordOf(batch)
+      if (control?.type === ControlType.compaction) this.compactions.add(baseOffsetOf(batch, 0), control)
       if (control?.type === ControlType.logStart) this.starts.add(baseOffsetOf(batch, 0), control.offset)
       return
     }
@@ -159,6 +175,7 @@ export class PartitionState implements DerivedState {
     this.transactions?.truncate(end)
     this.producers.truncate(end)
     this.starts.truncate(end)
+    this.compactions.truncate(end)
     this.dedup?.truncate(end)
     if (this.pendingFrom !== undefined && this.pendingFrom >= end) this.pendingFrom = undefined
   }
@@ -173,6 +190,14 @@ export class PartitionState implements DerivedState {
   }
 
   snapshot (below = Infinity): Uint8Array {
+    const [entries, rest] = [this.compactions.snapshot(below), this.#uncompactedSnapshot(below)]
+    const { forgottenAt } = this.producers
+    return entries.length === 0 && forgottenAt === -1
+      ? rest
+      : encode(['partition-4', entries, forgottenAt, rest] satisfies CompactedSnapshot)
+  }
+
+  #uncompactedSnapshot (below: number): Uint8Array {
     const [producers, starts, pending] = [
       this.producers.snapshot(below, this.transactions?.settledEnd),
       this.starts.snapshot(below),
@@ -195,6 +220,13 @@ export class PartitionState implements DerivedState {
 
   restore (bytes: Uint8Array): void {
     const snapshot = decode<readonly unknown[]>(bytes)
+    const [, entries = [], forgottenAt = -1, rest] = snapshot[0] === 'partition-4' ? snapshot as CompactedSnapshot : []
+    this.compactions.restore(entries)
+    this.producers.forgottenAt = forgottenAt
+    this.#restoreUncompacted(rest ?? bytes, rest === undefined ? snapshot : decode(rest))
+  }
+
+  #restoreUncompacted (bytes: Uint8Array, snapshot: readonly unknown[]): void {
     const [, messages, log] = snapshot[0] === 'partition-3' ? snapshot as Snapshot : [] as const
     this.dedup?.restore(messages)
     this.#restoreLog(log ?? bytes, log === undefined ? snapshot : decode(log))

@@ -54,11 +54,16 @@ interface Batch {
   readonly appendTimeMs?: number | undefined
 }
 
+/** Returns the newest marker below `end` in the chain that begins with `ended`. */
+function lastBelow (ended: Ended | undefined, end: number): Ended | undefined {
+  while (ended !== undefined && ended.offset >= end) ended = ended.before
+  return ended
+}
+
 /** Returns a producer's state without its batches and markers at or above `end`, or undefined if nothing remains. */
 function producerBefore (producer: Producer, end: number): Producer | undefined {
   const { batches, floor } = producer
-  let { ended } = producer
-  while (ended !== undefined && ended.offset >= end) ended = ended.before
+  const ended = lastBelow(producer.ended, end)
   const isNewestLeft = batches.length > 0 && batches.at(-1)!.baseOffset < end
   if (isNewestLeft && ended === producer.ended) return producer
   const left = batches.filter(batch => batch.baseOffset < end)
@@ -73,8 +78,7 @@ const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'las
 
 /** Prunes old markers. The log is never truncated below `end`, so only the newest marker below it can apply again. */
 function forgetSettled (producer: Producer, end: number): void {
-  let settled = producer.ended
-  while (settled !== undefined && settled.offset >= end) settled = settled.before
+  const settled = lastBelow(producer.ended, end)
   if (settled !== undefined) settled.before = undefined
   producer.settledEnd = end
 }
@@ -121,6 +125,8 @@ export class ProducerState {
    * higher ones.
    */
   #forgottenMax = -1
+  /** The offset of the newest gap in which a forgotten producer wrote; see {@link passGap}. */
+  forgottenAt = -1
 
   /**
    * @param producersMax  the maximum number of producers; beyond it, the least recently active one is evicted
@@ -152,7 +158,8 @@ export class ProducerState {
     if (producer === undefined || newest === undefined) {
       return baseSequence === 0 || producerId <= this.#forgottenMax ? next : outOfOrder
     }
-    if (epoch > producer.epoch) return baseSequence === 0 ? next : outOfOrder
+    const mayHaveHole = newest.lastOffset < this.forgottenAt && producerId <= this.#forgottenMax
+    if (epoch > producer.epoch) return baseSequence === 0 || mayHaveHole ? next : outOfOrder
     const last = lastSequence(baseSequence, lastOffsetDelta)
     const batches = producer.batches
     if (baseSequence === (newest.lastSequence + 1) % sequenceModulus) return next
@@ -163,7 +170,7 @@ export class ProducerState {
         return { kind: 'duplicate', baseOffset, lastOffset, ...appendTimeMs === undefined ? {} : { appendTimeMs } }
       }
     }
-    return outOfOrder
+    return mayHaveHole && baseSequence > newest.lastSequence ? next : outOfOrder
   }
 
   /**
@@ -207,6 +214,34 @@ export class ProducerState {
     // Nothing is settled during replay, so pruning for every marker would walk an ever longer chain.
     if (settledEnd > producer.settledEnd) forgetSettled(producer, settledEnd)
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
+  }
+
+  /**
+   * Applies a gap that compaction has left. This replica never sees the batches in it, so the producers that the other
+   * replica had forgotten count as forgotten here too. An earlier batch of such a producer may have survived, so a
+   * producer whose last known batch lies before the gap may continue with any later sequence.
+   *
+   * @param forgottenMax  the highest id of a forgotten producer that wrote in the gap, or -1
+   */
+  passGap (offset: number, forgottenMax: number): void {
+    if (forgottenMax < 0) return
+    this.#forgottenMax = Math.max(this.#forgottenMax, forgottenMax)
+    this.forgottenAt = Math.max(this.forgottenAt, offset)
+  }
+
+  /**
+   * Returns for each producer the last offsets of the batches and the marker that compaction must keep. From these, a
+   * replica that catches up later rebuilds the same state.
+   * @param settledEnd  the log is never truncated below this offset
+   */
+  keptOffsets (settledEnd: number): Map<number, number[]> {
+    return new Map(
+      this.#producers.entries().map(([id, { floor, batches, ended }]) => {
+        const offsets = (floor === undefined ? batches : [floor, ...batches]).map(({ lastOffset }) => lastOffset)
+        const marker = lastBelow(ended, settledEnd)
+        return [id, marker === undefined ? offsets : [...offsets, marker.offset]]
+      })
+    )
   }
 
   /** Whether a sequence of the producer is known here. */

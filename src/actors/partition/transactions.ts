@@ -206,6 +206,17 @@ export class Transactions {
     this.#aborted.forgetBefore(end)
   }
 
+  /** A copy of the (base, end) pairs of the segments that have a file of aborted ranges. */
+  get filedRanges (): number[] {
+    return [...this.#filed]
+  }
+
+  /** Records that compaction has left no aborted batch or abort marker in `[base, end)`, and has removed the files. */
+  unfiled (base: number, end: number): void {
+    const filed = this.#filed
+    this.#filed = filed.filter((_, index) => filed[index & ~1]! < base || filed[index | 1]! > end)
+  }
+
   /** Drops the aborted ranges below the new log start offset, which no fetch needs any more. */
   forgetBefore (start: number): void {
     this.#aborted.forgetBefore(start)

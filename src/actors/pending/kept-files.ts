@@ -45,7 +45,8 @@ export class KeptFiles {
     return this.needsSync || hasMoved || store.end !== this.#seenEnd
   }
 
-  release (store: PendingStore): void {
+  /** @param isCompacted  whether compaction waits for the files too, and not only retention */
+  release (store: PendingStore, isCompacted = false): void {
     const { firstOffset, logStartOffset, segments, syncedEndOffset } = this.#log
     if (firstOffset !== this.#seenFirst) this.#reads.closeFiles()
     this.#seenFirst = firstOffset
@@ -63,7 +64,8 @@ export class KeptFiles {
       return
     }
     const oldestKeptEnd = segments.find(({ base }, index) => index > 0 && base > this.#state.bodiesFrom)?.base
-    if ((oldestKeptEnd ?? Infinity) <= Math.min(from, logStartOffset)) this.#waiting = { from, end: store.end }
+    const wantedEnd = isCompacted ? from : Math.min(from, logStartOffset)
+    if ((oldestKeptEnd ?? Infinity) <= wantedEnd) this.#waiting = { from, end: store.end }
   }
 
   /** Drops the waiting release, because the log may have been truncated below its end. */

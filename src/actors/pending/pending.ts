@@ -111,6 +111,10 @@ export abstract class Pending implements RowsWatcher {
   get isShortOfSpace (): boolean {
     return this.space.isShort
   }
+  /** See {@link DiskSpace.floorBytes}. */
+  get floorBytes (): number {
+    return this.space.floorBytes
+  }
   /** Whether the partition must stay on its thread, because a move would delay the rows that become due during it. */
   get mustStay (): boolean {
     return this.store !== undefined && this.store.rows.count > 0
@@ -164,11 +168,12 @@ export abstract class Pending implements RowsWatcher {
   /**
    * Releases the files that no pending message needs, and relocates messages out of mostly dead ones. Call it
    * periodically.
+   * @param isCompacted  see {@link KeptFiles.release}
    */
-  releaseFiles (out: Outbox): void {
+  releaseFiles (out: Outbox, isCompacted = false): void {
     const { store } = this
     if (store === undefined) return
-    this.#keptFiles.release(store)
+    this.#keptFiles.release(store, isCompacted)
     if (this.#isCompacting) this.compact(out)
     if (this.isReady) this.relocation.check(store, out)
   }

@@ -26,10 +26,13 @@ export interface Metric {
   readonly bounds: readonly number[]
   /** Whether the metrics page shows the value of each thread besides the sum. */
   readonly perThread: boolean
+  /** Whether the metrics page shows the largest value of any thread instead of the sum. */
+  readonly isMax: boolean
 }
 
 interface Options {
   readonly perThread?: boolean
+  readonly isMax?: boolean
 }
 const declared: Metric[] = []
 let nextSlot = 0
@@ -49,7 +52,8 @@ function declare (
     width,
     label: more.label,
     bounds: more.bounds ?? [],
-    perThread: more.perThread ?? false
+    perThread: more.perThread ?? false,
+    isMax: more.isMax ?? false
   }
   nextSlot += width
   declared.push(metric)
@@ -190,6 +194,28 @@ export const metrics = {
   damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),
   expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
   expiredBytes: counter('expired_bytes_total', 'Bytes of log deleted by retention'),
+  compactionDirtyRatio: gauge(
+    'compaction_dirty_ratio',
+    'Largest share of the closed segments of a compacted partition that is not compacted yet',
+    { isMax: true }
+  ),
+  compactionTombstones: gauge('compaction_tombstones', 'Tombstones held in the compacted part of the logs'),
+  compactionAwaitingMember: gauge(
+    'compaction_partitions_awaiting_replica',
+    'Partitions led here whose tombstones cannot be purged, because a replica is down or lags'
+  ),
+  compactionLastRound: gauge(
+    'compaction_last_round_timestamp_seconds',
+    'Time at which the last compaction round was completed; 0 if none was since the start',
+    { isMax: true }
+  ),
+  compactionRounds: counter('compaction_rounds_total', 'Compaction rounds completed'),
+  compactionFailedRounds: counter(
+    'compaction_failed_rounds_total',
+    'Compaction rounds that ended early because of a full disk, damage or an I/O error'
+  ),
+  compactionSeconds: counter('compaction_seconds_total', 'Duration of the completed compaction rounds'),
+  compactionRemovedBytes: counter('compaction_removed_bytes_total', 'Bytes of log removed by compaction'),
   refusingPartitions: gauge(
     'refusing_partitions',
     'Partitions that reject writes because their disk is full or failing'

@@ -141,6 +141,7 @@ function sumSamples (
   apiName: (key: number) => string | undefined
 ): Sample[] {
   const { label } = metric
+  if (metric.isMax) return [{ labels: {}, value: Math.max(...rows.map(row => row.at(metric))) }]
   if (label === undefined) return [{ labels: {}, value: sum(metric, rows, 0) }]
   return label.values.flatMap((text, index) => {
     const name = label.name === 'api' ? apiName(Number(text)) : text

@@ -117,6 +117,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         cancelled: () => {},
         undelivered: () => {},
         abortedLost: () => {},
+        compacted: () => {},
         rejectingTransactions: () => {},
         rejecting: () => {},
         accepting: () => {}

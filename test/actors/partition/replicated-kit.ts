@@ -15,6 +15,7 @@ import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/base/config/config.ts'
 import { compactionConfig } from '../../../src/broker/partition-config.ts'
+import type { RoundOutcome } from '../../../src/log/round.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
 import type { LeaderElected } from '../../../src/replica/placement-messages.ts'
@@ -31,6 +32,9 @@ export const wheelId = 6 as ActorId
 
 export interface PartitionClusterOptions extends ClusterOptions {
   readonly minInsyncReplicas?: number
+  /** The topic's settings with which a replica starts. */
+  readonly settings?: Readonly<Record<string, string>>
+  readonly awaitsSettings?: boolean
   /** Headers of messages delay them. */
   readonly delays?: boolean
   /** Messages that come again are left out. */
@@ -78,6 +82,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
   repeated = 0
   /** The number of times that a leader began to reject new transactions. */
   rejections = 0
+  /** The compaction rounds that have ended. */
+  readonly rounds: Array<{ readonly member: number, readonly outcome: RoundOutcome }> = []
+  readonly partitions = new Map<MemberId, Partition>()
   readonly wheels = new Map<MemberId, TimingWheelActor>()
   joinCapacity = new JoinCapacity(1 << 20)
   /** The date of all brokers is so much ahead. */
@@ -116,12 +123,13 @@ export class PartitionCluster extends Cluster<PartitionState> {
             node.crashes.push(error)
           })
         }
-        return new StoringPartition(replica, state, {
+        const partition = new StoringPartition(replica, state, {
           topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
           partition: 0 as PartitionIndex,
           replica,
           state,
-          config: settings({}),
+          config: settings(options.settings ?? {}),
+          awaitsSettings: options.awaitsSettings === true,
           configOf: settings,
           controller: controllerId,
           metrics: {
@@ -136,6 +144,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
               this.repeated += count
             },
             delivered: () => {},
+            compacted: outcome => {
+              this.rounds.push({ member: node.member, outcome })
+            },
             cancelled: () => {},
             undelivered: () => {},
             abortedLost: producerId => {
@@ -163,6 +174,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
           joinCapacity: this.joinCapacity,
           wallMs
         })
+        this.partitions.set(node.member, partition)
+        return partition
       }
     }, options)
   }

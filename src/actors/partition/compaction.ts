@@ -1,0 +1,199 @@
+/**
+ * Drives the compaction of a partition's log. The leader writes into the log how far to compact, and every replica
+ * rewrites its own segments once that entry is committed. See docs/internals/compaction.md.
+ *
+ * ```
+ *  leader          dirty enough, or tombstones old enough -> compaction entry
+ *  every replica   entry committed -> close the segment that holds cleanTo -> save a snapshot -> round -> ageing
+ * ```
+ * A replica acts on a committed entry whatever its own topic settings say, because they may be stale.
+ * {@link Maintenance} gives this class its turns, so it has no timer of its own.
+ */
+import type { Offset } from '../../base/domain/ids.ts'
+import type { Log, LogEvent } from '../../log/log.ts'
+import type { RoundOutcome } from '../../log/round.ts'
+import { compactionBatch } from '../../record/control-record.ts'
+import { isCleanUpTo } from '../../replica/editions.ts'
+import type { Replica } from '../../replica/replica.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import { CompactionBounds } from './compaction-bounds.ts'
+import { type CompactionEntries, noEntry } from './compaction-entries.ts'
+import type { PartitionConfig } from './messages.ts'
+import type { PartitionState } from './partition-state.ts'
+
+export interface CompactionMetrics {
+  /** Reports a compaction round that has ended. */
+  compacted(outcome: RoundOutcome): void
+}
+
+export interface CompactionOptions {
+  readonly replica: Replica
+  readonly state: PartitionState
+  readonly pending: { readonly floorBytes: number }
+  readonly metrics: CompactionMetrics
+  readonly limits: () => PartitionConfig
+  /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
+  readonly hasCurrentSettings: () => boolean
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
+  readonly wallMs: (now: number) => number
+}
+
+export interface CompactionStatus {
+  /** See {@link CompactionBounds.dirtyShare}. */
+  readonly dirtyShare: number
+  /** The number of tombstones in the compacted part of the log. */
+  readonly tombstones: number
+  /** Whether this replica leads and would purge, but a member lacks part of the log. */
+  readonly awaitsMember: boolean
+}
+
+export class Compaction {
+  readonly #options: CompactionOptions
+  readonly #replica: Replica
+  readonly #log: Log
+  readonly #entries: CompactionEntries
+  readonly #bounds: CompactionBounds
+  /** Whether the last round ended early. The next one waits for the retention check. */
+  #hasFailed = false
+
+  constructor (options: CompactionOptions) {
+    const { replica, state } = this.#options = options
+    this.#replica = replica
+    this.#log = replica.log
+    this.#entries = state.compactions
+    this.#bounds = new CompactionBounds(replica, state)
+  }
+
+  /** Whether the topic is compacted, or the log has an entry from a time when it was. */
+  get isActive (): boolean {
+    return this.#options.limits().compaction.isEnabled || this.#entries.last !== noEntry
+  }
+
+  /** Undefined unless the topic is compacted. */
+  get status (): CompactionStatus | undefined {
+    if (!this.#options.limits().compaction.isEnabled) return undefined
+    const bounds = this.#bounds
+    return {
+      dirtyShare: bounds.dirtyShare(),
+      tombstones: this.#log.compaction.cleaned.tombstones,
+      awaitsMember: this.#replica.role === 'leader' && bounds.wantedPurgeTo() > bounds.nextPurgeTo()
+    }
+  }
+
+  /**
+   * Whether the committed entry waits for a snapshot. A round rewrites only what a snapshot covers, and purges only the
+   * markers below the older of the two that are kept.
+   */
+  get needsSnapshot (): boolean {
+    const { committed } = this.#entries
+    if (committed === noEntry) return false
+    return this.#log.snapshotOffset < Math.max(committed.offset + 1, this.#roundEnd ?? 0)
+  }
+
+  /** Whether a round is about to start, so that {@link step} should be called again soon. */
+  get isPreparing (): boolean {
+    const { committed } = this.#entries
+    if (committed === noEntry || this.#hasFailed || this.#log.compaction.isRunning) return false
+    return this.needsSnapshot || !isCleanUpTo(this.#log, committed.cleanTo) || this.#hasWork
+  }
+
+  /** Whether an entry, a snapshot or a round is in flight. */
+  get isWorking (): boolean {
+    return this.#log.compaction.isRunning || this.#entries.last !== this.#entries.committed || this.needsSnapshot
+  }
+
+  /**
+   * Takes the steps that need not wait for the retention check. Each round reads the whole clean part of the log, so
+   * one starts only if it can reach `cleanTo`, and a leader writes no entry while it still works on the last one.
+   */
+  step (out: Outbox, now: number): void {
+    if (!this.isActive) return
+    const { cleanTo } = this.#entries.committed
+    if (this.#log.closedEnd < cleanTo) this.#closeSegment(out)
+    else if (!this.#hasFailed && !this.needsSnapshot && this.#bounds.limit() >= this.#roundEnd!) this.#startRound(out)
+    if (isCleanUpTo(this.#log, cleanTo)) this.#writeEntry(out, now)
+  }
+
+  /** Takes every step that is possible, also after a failure or if a round cannot reach `cleanTo`. */
+  check (out: Outbox, now: number): void {
+    if (!this.isActive) return
+    this.#hasFailed = false
+    this.#age(out, now)
+    if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
+    this.#startRound(out)
+    this.#writeEntry(out, now)
+  }
+
+  /** Handles an event of the log. */
+  handle (event: LogEvent, out: Outbox, now: number): void {
+    const { compaction } = this.#log
+    switch (event) {
+      case 'swapped': {
+        const { base, end, hasAborted } = compaction.swapped!
+        if (!hasAborted) this.#options.state.transactions?.unfiled(base, end)
+        break
+      }
+      case 'round-ended': {
+        const outcome = compaction.outcome!
+        this.#options.metrics.compacted(outcome)
+        this.#hasFailed = outcome.state !== 'done'
+        if (outcome.state === 'done' && outcome.isPartial) this.#startRound(out)
+        break
+      }
+      case 'times-loaded':
+        this.step(out, now)
+    }
+  }
+
+  /** The end of the segment in which the committed `cleanTo` ends; undefined while that segment is active. */
+  get #roundEnd (): number | undefined {
+    const { cleanTo } = this.#entries.committed
+    return this.#log.segments.find(({ base }) => base >= cleanTo)?.base
+  }
+
+  get #hasWork (): boolean {
+    return this.#log.compaction.hasWork(this.#range)
+  }
+
+  get #range (): { readonly cleanTo: Offset, readonly limit: number, readonly purgeBelow: number } {
+    const cleanTo = this.#entries.committed.cleanTo as Offset
+    return { cleanTo, limit: this.#bounds.limit(), purgeBelow: this.#bounds.purgeBelow() }
+  }
+
+  /** Replicas roll their segments independently, so a follower's active segment may contain `cleanTo`. */
+  #closeSegment (out: Outbox): void {
+    const isEnded = this.#roundEnd !== undefined && this.#log.segments.at(-1)!.size > 0
+    if (!isEnded) this.#log.endSegment(out)
+  }
+
+  #startRound (out: Outbox): void {
+    if (this.#entries.committed === noEntry || !this.#hasWork) return
+    const { state: { producers, transactions }, pending, limits } = this.#options
+    this.#log.compaction.start({
+      ...this.#range,
+      filed: transactions?.filedRanges ?? [],
+      producers: producers.keptOffsets(transactions?.settledEnd ?? 0),
+      expires: limits().compaction.deletes,
+      freeBytesMin: pending.floorBytes
+    }, out)
+  }
+
+  #age (out: Outbox, now: number): void {
+    const { hasCurrentSettings, wallMs, limits } = this.#options
+    if (!hasCurrentSettings()) return
+    const ageing = this.#bounds.aged(wallMs(now), limits().compaction.deleteRetentionMs)
+    if (ageing !== undefined) this.#log.compaction.save(ageing, out)
+  }
+
+  #writeEntry (out: Outbox, now: number): void {
+    const { hasCurrentSettings, wallMs, limits } = this.#options
+    const { last, committed } = this.#entries
+    const config = limits().compaction
+    if (!config.isEnabled || !hasCurrentSettings() || !this.#replica.canAppend || last !== committed) return
+    if (!this.#log.compaction.loadTimes(out)) return
+    const entry = { cleanTo: this.#bounds.nextCleanTo(config, wallMs(now)), purgeTo: this.#bounds.nextPurgeTo() }
+    if (entry.cleanTo === last.cleanTo && entry.purgeTo === last.purgeTo) return
+    this.#entries.add(this.#replica.append(compactionBatch(entry), out) - 1, entry)
+    this.#log.syncAppended()
+  }
+}
