@@ -39,7 +39,7 @@ export class CleanerQueue {
   readonly cleaner: Cleaner = async stop =>
     await new Promise(resolve => {
       this.#waiting.push({ stop, resolve })
-      if (!this.#isPolling) void this.#poll()
+      if (!this.#isPolling) this.#poll()
     })
 
   /** Call it after all logs have closed. */
@@ -66,8 +66,11 @@ export class CleanerQueue {
     resolve({
       map: request => steps.map(request),
       copy: inputs => steps.copy(inputs),
-      // If the thread has died, its key map is gone too.
-      end: () => steps.end().catch(() => {}).then(() => void this.#release())
+      end: async () => {
+        // If the thread has died, its key map is gone too.
+        await steps.end().catch(() => {})
+        this.#release()
+      }
     })
   }
 

@@ -59,7 +59,12 @@ t.test('a thread runs one round at a time, and all threads share the slots', asy
 t.test('the throttle counts reads and writes', async t => {
   const disk = new MemoryDisk()
   let sleptMs = 0
-  const { cleaner } = queueOf(disk, { bytesPerSecond: 100_000, onSleep: delayMs => sleptMs += delayMs })
+  const { cleaner } = queueOf(disk, {
+    bytesPerSecond: 100_000,
+    onSleep: delayMs => {
+      sleptMs += delayMs
+    }
+  })
   const host = await LogHost.open({ directory, disk, cleaner })
   for (let i = 0; i < 2; i++) host.append(keyed([{ key: 'a', value: 'x'.repeat(100_000) }]))
   await closeSegment(host)

@@ -231,6 +231,15 @@ t.test('an unreadable batch is copied, and no tombstone after it is purged', asy
   t.equal(await compact(host, { purgeBelow: 3 }), undefined)
 })
 
+t.test('a log that starts again without segments is not clean', async t => {
+  const { host, disk } = await logOf([[put('a', 'x')]])
+  await compact(host)
+  await host.log.close()
+  for (const name of await disk.list(directory)) if (name !== 'cleaned') await disk.remove(`${directory}/${name}`)
+  await (await LogHost.open({ directory, disk })).log.close()
+  t.same((await LogHost.open({ directory, disk })).log.compaction.cleaned, neverCleaned)
+})
+
 t.test('a damaged segment stops compaction, and stays as it is', async t => {
   // The checksum covers the last byte, but neither the base offset nor the length.
   for (const at of [7, 9, 69]) {

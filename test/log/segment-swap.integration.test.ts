@@ -92,7 +92,9 @@ t.test('an error at each disk operation of a round fails the round or breaks the
   for (let number = 1, hasFailed = true; hasFailed; number++) {
     const { disk, host } = await filled(firstSeed, 'always')
     hasFailed = false
-    failAt(disk, number, number % 2 === 0 ? 'EIO' : 'ENOSPC', () => hasFailed = true)
+    failAt(disk, number, number % 2 === 0 ? 'EIO' : 'ENOSPC', () => {
+      hasFailed = true
+    })
     host.log.compaction.start(roundOf(host), host)
     await host.settle(() => host.idle)
     disk.fault = undefined
