@@ -231,6 +231,22 @@ t.test('an unreadable batch is copied, and no tombstone after it is purged', asy
   t.equal(await compact(host, { purgeBelow: 3 }), undefined)
 })
 
+t.test('after a power loss, no checkpoint points into a segment that has shrunk', async t => {
+  for (const flush of ['always', 'os'] as const) {
+    const disk = new FaultyDisk({ random: seededRandom(firstSeed) })
+    const input = { directory, disk, config: { flush } }
+    const first = await LogHost.open(input)
+    for (const value of ['x'.repeat(1000), 'y']) first.append(put('a', value))
+    await first.flush()
+    await first.log.close()
+    const host = await LogHost.open(input)
+    await closeSegment(host)
+    await compact(host)
+    const after = disk.crash()
+    t.same(await offsets(await LogHost.open({ ...input, disk: after }), after), [1], flush)
+  }
+})
+
 t.test('a log that starts again without segments is not clean', async t => {
   const { host, disk } = await logOf([[put('a', 'x')]])
   await compact(host)

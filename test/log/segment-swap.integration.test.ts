@@ -19,7 +19,7 @@ async function filled (seed: number, flush: FlushMode): Promise<{ disk: FaultyDi
   for (const key of keys) {
     host.append(keyed([{ key, value: 'x' }]))
     await host.flush()
-    // This leaves a checkpoint that points into a segment which the round removes.
+    // This leaves a checkpoint that points into a segment which the round merges away.
     host.log.maintain(0, host, true)
     await host.settle(() => host.idle)
     host.log.checkpoint(host)
