@@ -281,7 +281,7 @@ export class LogCompaction {
     }
     if (result.state !== 'copied') return this.#end(running, result, out)
     const { output, purgeFrom, tombstones, unreadable } = result
-    const bytes = inputs.reduce((sum, { size }) => sum + size, 0)
+    const bytes = bytesOf(inputs)
     const { base } = inputs[0]!
     const { end } = inputs.at(-1)!
     const pass = (): void => {
@@ -318,7 +318,11 @@ export class LogCompaction {
   #end (running: Running, outcome: RoundOutcome, out: EffectSink): void {
     this.#log.jobs.start('clean-end', out, async (): Promise<RoundOutcome> => {
       await this.#release(running)
-      if (outcome.state === 'full' && running.group !== undefined) this.#fullAtBytes = await this.#files.freeBytes()
+      if (outcome.state === 'full' && running.group !== undefined) {
+        // Space may have returned since the copy failed, so the next round never needs more than any copy would.
+        const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
+        this.#fullAtBytes = Math.min(enoughBytes, await this.#files.freeBytes())
+      }
       if (outcome.state !== 'done') return outcome
       // The log may have been reset meanwhile, and the new one is not clean.
       if (running.stop[0] === 1) return { state: 'stopped' }
@@ -356,6 +360,8 @@ export class LogCompaction {
     await this.#disk.remove(copyPath(this.#files.directory, group.inputs[0]!.base)).catch(() => {})
   }
 }
+
+const bytesOf = (inputs: readonly Input[]): number => inputs.reduce((sum, { size }) => sum + size, 0)
 
 const freeBytesMin = (round: Round): number => Math.max(round.freeBytesMin, cleanerSpace.freeBytesMin)
 

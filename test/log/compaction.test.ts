@@ -288,6 +288,15 @@ t.test('a round leaves a full disk alone, and goes on without merging when more 
   t.same(await offsets(host, disk), [1, 2, 3, 4, 5, 6])
 })
 
+t.test('a disk that was full only for a moment does not stop later rounds', async t => {
+  const { host, disk } = await logOf([[put('a', 'x'), put('a', 'y')]])
+  disk.capacity = 1 << 30
+  disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log.new') ? 'ENOSPC' : undefined
+  t.same(await compact(host), { state: 'full' })
+  disk.fault = undefined
+  t.match(await compact(host), { state: 'done' })
+})
+
 t.test('a slow round delays no truncation, and ends with a reset or a close', async t => {
   for (const ending of ['retention', 'reset', 'close']) {
     const disk = new FaultyDisk()
