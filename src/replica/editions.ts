@@ -19,7 +19,7 @@ import { type Cleaned, neverCleaned } from '../log/cleaned-file.ts'
 import type { Log } from '../log/log.ts'
 import type { Edition } from '../raft/messages.ts'
 
-/** What a follower does with the leader's batches. After `wait` it drops them, and the leader sends them again. */
+/** A follower's decision on the leader's batches. After `wait` it drops them, and the leader sends them again. */
 export type Verdict = 'append' | 'wait' | 'discard-log'
 
 /** Whether the log holds no superseded record below `offset`. Retention may have removed that part altogether. */
@@ -29,7 +29,7 @@ export const isCleanUpTo = (log: Log, offset: number): boolean =>
 export class Editions {
   readonly #log: Log
   readonly #state: { readonly purgeTo: number }
-  /** What the last save was to replace. If the log still has it, the save has failed, but may have reached the disk. */
+  /** The record before the last save. If the log still has it, that save has failed, but may have reached the disk. */
   #replaced: Cleaned | undefined
 
   /** @param state  has the `purgeTo` of the log's newest compaction entry, committed or not */

@@ -7,9 +7,10 @@
  *  | purged  |           | ageing    | next round | dirty     | may still change
  * ```
  */
-import type { Cleaned } from '../../log/cleaned-file.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import type { Cleaned } from '../../log/cleaned-file.ts'
 import { youngestMs } from '../../log/retention.ts'
+import type { Segment } from '../../log/segment.ts'
 import { isCleanUpTo } from '../../replica/editions.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { CompactionConfig } from './messages.ts'
@@ -68,11 +69,11 @@ export class CompactionBounds {
     for (const [index, segment] of segments.entries()) {
       const next = segments[index + 1]?.base ?? Infinity
       if (next > limit) break
-      // A segment without records is not dirty, or each entry would cause another.
-      if (next > cleanTo && segment.maxTimestamp! >= 0) {
+      const dirty = dirtyBytesOf(segment, next, cleanTo)
+      if (dirty > 0) {
         const newestMs = youngestMs(segment, wallMs)!
         if (lagMsMin > 0 && newestMs > wallMs - lagMsMin) break
-        dirtyBytes += segment.size
+        dirtyBytes += dirty
         oldestMs = Math.min(oldestMs, segment.firstMs, newestMs)
       }
       bytes += segment.size
@@ -111,11 +112,19 @@ export class CompactionBounds {
   dirtyShare (): number {
     const { readableSegments: segments, closedEnd, compaction } = this.#replica.log
     let [bytes, dirtyBytes] = [0, 0]
-    for (const [index, { base, size, maxTimestamp }] of segments.entries()) {
-      if (base >= closedEnd) break
-      bytes += size
-      if (segments[index + 1]!.base > compaction.cleaned.cleanEnd && maxTimestamp !== -1) dirtyBytes += size
+    for (const [index, segment] of segments.entries()) {
+      if (segment.base >= closedEnd) break
+      bytes += segment.size
+      dirtyBytes += dirtyBytesOf(segment, segments[index + 1]!.base, compaction.cleaned.cleanEnd)
     }
     return bytes === 0 ? 0 : dirtyBytes / bytes
   }
+}
+
+/**
+ * Estimates the bytes of a closed segment from `cleanEnd` on by their share of its offsets, because on a follower that
+ * offset usually lies inside a segment. A segment without records is not dirty, or each entry would cause another.
+ */
+function dirtyBytesOf ({ base, size, maxTimestamp }: Segment, end: number, cleanEnd: number): number {
+  return end <= cleanEnd || maxTimestamp === -1 ? 0 : size * Math.min(1, (end - cleanEnd) / (end - base))
 }

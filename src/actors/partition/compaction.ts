@@ -55,6 +55,8 @@ export class Compaction {
   readonly #bounds: CompactionBounds
   /** Whether the last round ended early. The next one waits for the retention check. */
   #hasFailed = false
+  /** Whether the last retention check started no round, because a snapshot was about to be saved. */
+  #hasDeferred = false
 
   constructor (options: CompactionOptions) {
     const { replica, state } = this.#options = options
@@ -120,8 +122,11 @@ export class Compaction {
     this.#hasFailed = false
     this.#age(out, now)
     if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
-    this.#startRound(out)
-    this.#writeEntry(out, now)
+    // A round waits for the snapshot only once, because new entries may keep asking for another.
+    this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
+    if (!this.#hasDeferred) this.#startRound(out)
+    // Followers need the timestamps too, to report their dirty share.
+    if (this.#log.compaction.loadTimes(out)) this.#writeEntry(out, now)
   }
 
   /** Handles an event of the log. */

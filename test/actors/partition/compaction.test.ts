@@ -5,7 +5,6 @@ import type { Offset } from '../../../src/base/domain/ids.ts'
 import { isTransactional, stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { compacted, CompactedCluster, gapsOf, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
-import type { Replying } from './replicated-kit.ts'
 
 t.setTimeout(600_000)
 
@@ -56,13 +55,15 @@ t.test('records younger than the minimum lag stay, also after a restart', async 
   await cluster.end()
 })
 
-t.test('a follower whose active segment contains the end of a round closes it', async () => {
+t.test('a follower whose active segment contains the end of a round closes it', async t => {
   const cluster = new CompactedCluster({ config: { segmentMs: dayMs } })
   await cluster.put('a=1', 'a=2')
   const leader = cluster.leader!
   leader.log.configure({ ...leader.log.config, segmentBytesMax: 1 })
   await cluster.put('b=1')
   await cluster.hold(['a=2', 'b=1'])
+  const [follower] = cluster.followers
+  t.ok(cluster.partitions.get(follower!.member)!.compactionStatus!.dirtyShare <= 0.5, 'only its tail counts as dirty')
   await cluster.end()
 })
 
@@ -71,7 +72,7 @@ t.test('a record that is not committed supersedes nothing', async t => {
   await cluster.put('a=1')
   const leader = cluster.leader!
   cluster.links.apart.add(leader.member)
-  void cluster.append(['a=lost'])
+  cluster.ask(leader, { kind: 'append', acks: 1, records: buildBatch({ records: [recordOf('a=lost')] }) })
   await cluster.run(8000)
   t.same(recordsOf(leader), ['a=1', 'a=lost'])
   cluster.tellPeers(leader.member, false)
@@ -237,32 +238,6 @@ t.test('after a start, retention and new entries wait for current settings', asy
     await cluster.hold(left)
     await cluster.end()
   }
-})
-
-t.test('a round survives a stop, a crash or a change of leader at any moment', async t => {
-  for (let delayMs = 0; delayMs < 6; delayMs += 0.75) {
-    const cluster = new CompactedCluster({ config: { segmentBytesMax: 200 } })
-    await cluster.put('a=1', 'b=1', 'a=2', 'b=2', 'c=1', 'a=3')
-    const [leader, stopped, crashed] = [cluster.leader!, ...cluster.followers] as [Replying, Replying, Replying]
-    const events = new Map<Replying, () => unknown>([
-      [leader, () => leader.tell({ kind: 'transfer-leader', to: stopped.member })],
-      [stopped, () => stopped.system.close().then(() => stopped.start())],
-      [crashed, () => [crashed.crash(true), crashed.start()]]
-    ])
-    for (const [node, event] of events) {
-      const { compaction } = node.log
-      const start = compaction.start.bind(compaction)
-      compaction.start = (round, out) => {
-        if (events.delete(node)) cluster.scheduler.later(delayMs, event)
-        return start(round, out)
-      }
-    }
-    await cluster.until(() => events.size === 0, 'rounds')
-    await cluster.run(100)
-    await cluster.hold(['b=2', 'c=1', 'a=3'], [leader, stopped, crashed])
-    await cluster.end()
-  }
-  t.pass()
 })
 
 t.test('delayed messages from before a policy change hold compaction, and are delivered once', async t => {

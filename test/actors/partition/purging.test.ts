@@ -1,5 +1,6 @@
 /** Tombstones and markers are purged only where no replica and no consumer can still need them. */
 import t from 'tap'
+import { offsetName } from '../../../src/log/segment.ts'
 import { isGap } from '../../../src/record/gap-batch.ts'
 import { directory } from '../../replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
@@ -90,6 +91,35 @@ t.test('an absent member holds tombstones and markers, but not compaction', asyn
   t.match(cluster.partitions.get(leader.member)!.compactionStatus, { tombstones: 1, awaitsMember: true })
   away.start()
   await cluster.hold(table, [...cluster.nodes.values()])
+  await cluster.end()
+})
+
+t.test('a marker stays while the older snapshot has its transaction open', async t => {
+  const cluster = new CompactedCluster()
+  const leader = await cluster.elected()
+  await cluster.begin(leader, 1, { records: [recordOf('k=v')] })
+  await cluster.even()
+  const away = cluster.followers[0]!
+  await away.stop()
+  await cluster.errorOf(leader, cluster.mark(leader, 1))
+  await cluster.begin(leader, 2, { sequence: 1, records: [recordOf('a=1')] })
+  await cluster.errorOf(leader, cluster.mark(leader, 2))
+  await cluster.put('k=', 'b=1')
+  await cluster.run(4 * deleteRetentionMs)
+  // The replica acknowledges the first entry, but takes its next snapshot only after the second.
+  away.start()
+  await cluster.until(() => away.isUp && cluster.isEven, 'the first entry')
+  away.crash(false)
+  await cluster.hold(table)
+  away.start()
+  await cluster.hold(table, [away])
+  t.same([markersOf(leader), markersOf(away)], [1, 2])
+  const newest = `${directory}/${offsetName(away.log.snapshotOffset)}.snapshot`
+  away.crash(false)
+  await cluster.within(away.disk.remove(newest))
+  away.start()
+  await cluster.until(() => away.isUp, 'the start')
+  t.equal(away.state.transactions!.openCount, 0)
   await cluster.end()
 })
 
