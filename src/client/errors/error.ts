@@ -50,7 +50,7 @@ export type RingMQErrorCode =
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |
  * | `NOT_ASSIGNED` | the partition is not currently assigned to this consumer |
- * | `DESERIALIZER_FAILED` | a deserializer threw the `cause`; the message names the topic, partition and offset, or the job |
+ * | `DESERIALIZER_FAILED` | a deserializer threw the `cause`; the text names the message's position or the job |
  * | `PRODUCER_FENCED` | a newer producer with the same transactional id has started |
  * | `TRANSACTION_ABORTED` | the brokers aborted the transaction, for example because it was open for too long |
  * | `TRANSACTION_TIMEOUT` | the transaction's callback took longer than the `timeout` |
