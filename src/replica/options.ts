@@ -7,6 +7,7 @@ import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'
 import type { AmnesiaEffects } from './amnesia.ts'
+import type { QuotaOf } from './throttle.ts'
 
 export interface ReplicaTiming extends RaftTiming {
   readonly tickMs: number
@@ -26,6 +27,7 @@ export interface ReplicaOptions {
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits
   readonly readEntries: ReadEntries
+  readonly quotaOf?: QuotaOf | undefined
   /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage

@@ -43,6 +43,7 @@ import { isSound, joined, soundEnd, trimmedTo } from './entries.ts'
 import { ReplicaAmnesia, type AmnesiaMessage } from './amnesia.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { ReplicaOptions } from './options.ts'
+import { mayThrottle, type Quota } from './throttle.ts'
 import { ReplicaVotes, type VotesAgain } from './vote-requests.ts'
 import type { VoteRead, VoteSaved } from './vote-messages.ts'
 
@@ -233,8 +234,11 @@ export class Replica {
     return progress
   }
 
-  #isInSync (progress: Progress): boolean {
-    return !progress.down && progress.behindTicks * this.#options.timing.tickMs < this.#options.timing.lagMsMax
+  readonly #isInSync = (progress: Progress): boolean =>
+    !progress.down && progress.behindTicks * this.#options.timing.tickMs < this.#options.timing.lagMsMax
+
+  #quotaOf (follower: MemberId): Quota | undefined {
+    return mayThrottle(this.#raft!, follower, this.#isInSync) ? this.#options.quotaOf?.(follower) : undefined
   }
 
   /** Returns the in-sync voters, the leader included. Only the leader may call this. */
@@ -520,7 +524,13 @@ export class Replica {
 
   #makePort (): RaftPort {
     return {
-      send: message => this.#out.tell<RaftOut>(this.#options.peers, { kind: 'raft-out', group: this.group, message }),
+      send: message => {
+        if (message.kind === 'append-entries' && message.batches.length > 0) {
+          this.#quotaOf(message.to)?.charge(message.batches.reduce((sum, piece) => sum + piece.length, 0))
+        }
+        this.#out.tell<RaftOut>(this.#options.peers, { kind: 'raft-out', group: this.group, message })
+      },
+      isThrottled: to => this.#quotaOf(to)?.isSpent() === true,
       persist: (term, vote) => {
         if (vote === this.self) this.#options.onElection()
         this.#votes.save({ term, vote }, this.#out)
@@ -600,10 +610,16 @@ export class Replica {
     const lags = this.#raft!.leading!.progress.get(to)!.lags(lagMsMax / tickMs, electionTicks)
     const plan = this.log.readStored(offset, bytesMax, Math.min(endOffset, this.log.durableEndOffset) as Offset)
     const edition = this.#editions.at(offset, this.term)
+    // The bytes are reserved during the read. Otherwise every partition would start one before the first is charged.
+    const quota = this.#quotaOf(to)
+    const reserved = Math.min(plan?.bytes ?? 0, bytesMax)
+    quota?.charge(reserved)
     return {
       run: post => {
-        const done = (batches: Uint8Array | undefined): void =>
+        const done = (batches: Uint8Array | undefined): void => {
+          quota?.charge(-reserved)
           post({ kind: 'entries-loaded', to, offset, edition, batches } as EntriesLoaded)
+        }
         if (plan === undefined) done(undefined)
         else this.#options.readEntries({ ...plan, memory: undefined }, bytesMax, lags, done)
       }

@@ -16,6 +16,7 @@ import { segmentPath } from '../../src/log/segment.ts'
 import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
 import type { PeersMessage } from '../../src/replica/link-messages.ts'
 import { entriesReader } from '../../src/replica/entries.ts'
+import type { QuotaOf } from '../../src/replica/throttle.ts'
 import { Replica, type ReplicaTiming } from '../../src/replica/replica.ts'
 import { Votes } from '../../src/replica/votes.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
@@ -48,6 +49,7 @@ export interface ClusterOptions {
   readonly intendedMembers?: readonly MemberId[]
   /** Bytes a second for followers that lag. */
   readonly throttle?: number
+  readonly quotaOf?: QuotaOf
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -209,6 +211,7 @@ export class Node<State extends DerivedState = DerivedState> {
           this.loads++
           readEntries(plan, bytesMax, lags, batches => this.delayRead(() => done(batches)))
         },
+        quotaOf: options.quotaOf,
         amnesia: options.amnesia?.(this) ?? loss,
         alwaysSynced: config.flush === 'always',
         notes,

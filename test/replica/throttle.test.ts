@@ -1,5 +1,7 @@
 /** A returning broker catches up at a limited rate, without delaying the replicas that are in sync. */
 import t from 'tap'
+import type { MemberId } from '../../src/base/domain/ids.ts'
+import type { Quota } from '../../src/replica/throttle.ts'
 import { ValuesCluster } from './values.ts'
 
 // A busy machine is no failure.
@@ -53,5 +55,89 @@ t.test('who is in sync is not slowed, though what it lacks comes from the files'
   await cluster.until(() => cluster.isEven, 'it has everything', 1500)
   t.ok(cluster.leader!.loads > 0, 'from the files')
   t.same([cluster.check(), cluster.crashes], [[], []])
+  await cluster.close()
+})
+
+/** A quota that only the test refills. */
+class Allowance implements Quota {
+  bytes = 0
+
+  isSpent (): boolean {
+    return this.bytes <= 0
+  }
+
+  charge (bytes: number): void {
+    this.bytes -= bytes
+  }
+}
+
+t.test('a learner gets no more than its quota allows, from the files or from memory', async t => {
+  const quota = new Allowance()
+  const cluster = new ValuesCluster({ ...small, initial: [1], quotaOf: () => quota })
+  for (let i = 0; i < 6; i++) await cluster.append(20, 500)
+  const learner = cluster.add(2)
+  learner.start()
+  const leader = cluster.leader!
+  const target = { voters: [1] as MemberId[], learners: [2] as MemberId[] }
+  cluster.act(leader, (replica, out) => replica.setTarget(target, out))
+  await cluster.run(3000)
+  t.equal(learner.log.bytes, 0)
+  quota.bytes = 20_000
+  await cluster.run(3000)
+  t.equal(learner.log.bytes, 20_000 - quota.bytes, 'the quota is charged what was sent')
+  t.ok(quota.bytes <= 0 && quota.bytes > -5000, 'it is exceeded by less than a message')
+  quota.bytes = Infinity
+  await cluster.even()
+
+  const { loads } = leader
+  quota.bytes = 0
+  cluster.propose(1)
+  await cluster.run(1000)
+  t.ok(learner.log.logEndOffset < leader.log.logEndOffset, 'the newest batch is held back too')
+  quota.bytes = 1
+  await cluster.even()
+  t.equal(leader.loads, loads, 'although it is in memory')
+  t.same([cluster.check(), cluster.crashes], [[], []])
+  await cluster.close()
+})
+
+t.test('a spent quota holds back a voter only while it is out of sync and no commit needs it', async t => {
+  const quota = new Allowance()
+  const cluster = new ValuesCluster({ ...small, quotaOf: () => quota })
+  await cluster.append(20, 500)
+  await cluster.even()
+  t.equal(quota.bytes, 0, 'replicas in sync are not charged')
+  const behind = cluster.followers[0]!
+  const live = cluster.followers[1]!
+  behind.crash(false)
+  await cluster.append(40, 500)
+  await cluster.run(3000)
+  behind.start()
+  await cluster.run(3000)
+  t.ok(behind.log.logEndOffset < live.log.logEndOffset, 'the voter is held back')
+  cluster.leader!.crash(false)
+  await cluster.elected()
+  await cluster.append(2)
+  t.equal(behind.log.logEndOffset, live.log.logEndOffset, 'a new leader commits with it')
+  t.same([cluster.check(), cluster.crashes], [[], []])
+  await cluster.close()
+})
+
+t.test('a voter that is out of sync is released when the other follower fails', async t => {
+  const cluster = new ValuesCluster({ ...small, quotaOf: () => new Allowance() })
+  await cluster.append(2)
+  const leader = cluster.leader!
+  const behind = cluster.followers[0]!
+  const live = cluster.followers[1]!
+  behind.crash(false)
+  await cluster.append(40, 500)
+  await cluster.run(3000)
+  behind.start()
+  await cluster.run(1000)
+  live.crash(false)
+  cluster.tellPeers(live.member, false)
+  cluster.propose(1)
+  await cluster.until(() => leader.replica.highWatermark === leader.log.logEndOffset, 'the write commits', 1000)
+  t.equal(cluster.leader, leader)
   await cluster.close()
 })

@@ -1,0 +1,29 @@
+/**
+ * Decides which followers a replication quota applies to. The leader sends such a follower no batches while its quota
+ * is spent, and tries again at the next heartbeat. Heartbeats, probes and votes are never held back.
+ */
+import type { MemberId } from '../base/domain/ids.ts'
+import { hasQuorum, isVoter } from '../raft/configuration.ts'
+import type { Progress } from '../raft/progress.ts'
+import type { Raft } from '../raft/raft.ts'
+
+export interface Quota {
+  isSpent(): boolean
+  /** Charges bytes to the quota, which may go into debt. A negative number is a refund. */
+  charge(bytes: number): void
+}
+
+/** Returns the quota for the batches that a follower gets while it catches up, or undefined if there is none. */
+export type QuotaOf = (follower: MemberId) => Quota | undefined
+
+/**
+ * Returns whether a follower may be throttled: it is a learner, or a voter that is out of sync and that no commit waits
+ * for. Only the leader may call this.
+ */
+export function mayThrottle (raft: Raft, follower: MemberId, isInSync: (progress: Progress) => boolean): boolean {
+  const { progress } = raft.leading!
+  const { current } = raft.configurations
+  if (!isVoter(current, follower)) return true
+  if (isInSync(progress.get(follower)!)) return false
+  return hasQuorum(current, member => member === raft.self || isInSync(progress.get(member)!))
+}
