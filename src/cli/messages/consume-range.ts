@@ -2,6 +2,7 @@
  * Derives from the flags what `consume` reads: the partitions, the start and end offset of each, and the message
  * filter.
  */
+import { internalTopic } from '../../base/domain/internal-topics.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
@@ -38,6 +39,9 @@ export async function findRange (
 ): Promise<ConsumeRange> {
   const { from, until, follow = false } = flags
   const name = requireTopic(config)
+  if (internalTopic(name) !== undefined) {
+    throw new CliError(`${name} is an internal topic: its records are not messages and cannot be read`, exitCode.usage)
+  }
   const isolation = parseIsolation(flags)
   if (from !== undefined && flags.offset !== undefined) {
     throw new CliError('--from and --offset exclude each other', exitCode.usage)

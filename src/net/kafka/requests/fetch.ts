@@ -19,7 +19,7 @@ import type { ActorId, NodeId, TopicId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { fetch } from '../../../protocol/apis/fetch.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
-import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
+import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
 import type { Exchange, Work } from '../session.ts'
 import { FetchSession, fetchTargets, sessionPartitionsMax, type FetchTarget } from '../fetch-session.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -43,7 +43,7 @@ const planDeadlineMs = 30_000
 
 interface Part {
   readonly target: FetchTarget
-  /** {@link noActor} if the partition is unknown, not on this broker, or internal and therefore always empty. */
+  /** {@link noActor} if the partition is unknown, internal or not on this broker. */
   readonly actor: ActorId
   readonly topicId: TopicId | undefined
   errorCode: number
@@ -156,10 +156,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   #part (target: FetchTarget): Part {
     const image = this.#context.metadata.find(target.topic, target.topicId)
     const partition = openPartition(image, target.index)
-    const isEmpty = partition === undefined && seemsEmpty(image, target.index)
     let errorCode: ErrorCode = ErrorCode.NONE
-    if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
-    else if (partition === undefined) errorCode = noPartition(image, target.topic === '')
+    if (partition === undefined) errorCode = noPartition(image, target.topic === '')
     else if (partition.actor === noActor || this.#exchange.session.thread?.isHere(partition.actor) === false) {
       errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
@@ -168,9 +166,9 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       actor: partition?.actor ?? noActor,
       topicId: image?.id,
       errorCode,
-      highWatermark: isEmpty ? 0 : -1,
-      lastStableOffset: isEmpty ? 0 : -1,
-      logStartOffset: isEmpty ? 0 : -1,
+      highWatermark: -1,
+      lastStableOffset: -1,
+      logStartOffset: -1,
       plan: null,
       diverging: null,
       readReplica: noNode,
@@ -192,7 +190,6 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   #ask (i: number, beyond: number, deadlineMs: number): void {
     const part = this.#parts[i]!
-    if (part.actor === noActor) return
     this.#open++
     part.waiting = true
     part.beyond = beyond
