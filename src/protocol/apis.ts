@@ -7,6 +7,7 @@ import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
 import { apiVersions } from './apis/api-versions.ts'
 import { clusterStatus } from './apis/cluster-status.ts'
+import { createAcls } from './apis/create-acls.ts'
 import { createPartitions } from './apis/create-partitions.ts'
 import { createTopics } from './apis/create-topics.ts'
 import { delayedCancel } from './apis/delayed-cancel.ts'
@@ -14,9 +15,11 @@ import { delayedList } from './apis/delayed-list.ts'
 import { delayedProduce } from './apis/delayed-produce.ts'
 import { delayedQuery } from './apis/delayed-query.ts'
 import { delayedReschedule } from './apis/delayed-reschedule.ts'
+import { deleteAcls } from './apis/delete-acls.ts'
 import { deleteGroups } from './apis/delete-groups.ts'
 import { deleteRecords } from './apis/delete-records.ts'
 import { deleteTopics } from './apis/delete-topics.ts'
+import { describeAcls } from './apis/describe-acls.ts'
 import { describeCluster } from './apis/describe-cluster.ts'
 import { describeConfigs } from './apis/describe-configs.ts'
 import { describeGroups } from './apis/describe-groups.ts'
@@ -89,6 +92,9 @@ export const apis = {
   endTxn,
   writeTxnMarkers,
   txnOffsetCommit,
+  describeAcls,
+  createAcls,
+  deleteAcls,
   describeConfigs,
   alterConfigs,
   describeLogDirs,

@@ -101,7 +101,8 @@ export const ErrorCode = {
   STALE_MEMBER_EPOCH: 113,
   MISMATCHED_ENDPOINT_TYPE: 114,
   UNSUPPORTED_ENDPOINT_TYPE: 115,
-  TRANSACTION_ABORTABLE: 120
+  TRANSACTION_ABORTABLE: 120,
+  INVALID_REGULAR_EXPRESSION: 128
 } as const
 
 export type ErrorCode = typeof ErrorCode[keyof typeof ErrorCode]

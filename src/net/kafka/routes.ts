@@ -6,6 +6,7 @@ import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange } from './session.ts'
 import type { RequestContext } from './request-context.ts'
+import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
 import {
   handleClusterStatus,
@@ -34,6 +35,7 @@ import {
 import { handleHalfCheck } from './requests/half-check.ts'
 import { handleHalfState } from './requests/halves.ts'
 import { handleJobFind, handleJobFinish, handleJobPut, handleJobReserve, handleJobTubes } from './requests/jobs.ts'
+import { handleListTransactions } from './requests/list-transactions.ts'
 import { handleDescribeLogDirs } from './requests/log-dirs.ts'
 import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
 import {
@@ -55,8 +57,7 @@ import {
   handleAddPartitionsToTxn,
   handleDescribeTransactions,
   handleEndTxn,
-  handleInitProducerId,
-  handleListTransactions
+  handleInitProducerId
 } from './requests/transactions.ts'
 import { handleTxnOffsetCommit } from './requests/txn-offset-commit.ts'
 import { handleWriteTxnMarkers } from './requests/write-txn-markers.ts'
@@ -88,6 +89,9 @@ export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
   alterConfigs: handleAlterConfigs,
   incrementalAlterConfigs: handleIncrementalAlterConfigs,
   listConfigResources: handleListConfigResources,
+  describeAcls: handleDescribeAcls,
+  createAcls: handleCreateAcls,
+  deleteAcls: handleDeleteAcls,
   alterPartitionReassignments: handleAlterPartitionReassignments,
   listPartitionReassignments: handleListPartitionReassignments,
   electLeaders: handleElectLeaders,

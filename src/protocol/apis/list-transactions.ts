@@ -1,7 +1,6 @@
 /**
  * Lists the transactional ids that a broker coordinates. An empty filter matches all ids. Version 1 adds a filter for
- * how long a transaction has been open. Version 2 is left out, because its regular-expression filter could run for an
- * unbounded time.
+ * how long a transaction has been open. Version 2 adds a regular expression that the whole id must match.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
@@ -9,12 +8,13 @@ import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts
 export const listTransactions = defineApi({
   key: 66,
   name: 'listTransactions',
-  versions: [0, 1],
+  versions: [0, 2],
   flexibleSince: 0,
   request: {
     statesFilter: array(string()),
     producerIdsFilter: array(int64()),
-    durationFilterMs: saturatedInt64().since(1).or(-1)
+    durationFilterMs: saturatedInt64().since(1).or(-1),
+    transactionalIdPattern: string().nullable().since(2).or(null)
   },
   response: {
     throttleTimeMs: int32().or(0),

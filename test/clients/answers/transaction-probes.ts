@@ -201,6 +201,9 @@ export const transactionProbes: readonly Probe[] = [
     }),
     'open for an hour': [() => ({ statesFilter: [], producerIdsFilter: [], durationFilterMs: 3_600_000 }), {
       versions: [1, Infinity]
+    }],
+    'of an invalid pattern': [() => ({ statesFilter: [], producerIdsFilter: [], transactionalIdPattern: '(' }), {
+      versions: [2, Infinity]
     }]
   }),
   ...of('endTxn', {

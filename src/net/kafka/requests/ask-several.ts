@@ -18,13 +18,24 @@ export function askSeveral (
   deadlineMs: number,
   respond: (replies: readonly Reply[]) => unknown
 ): void {
+  collectReplies(exchange, context, requests, deadlineMs, replies => exchange.respond(respond(replies)))
+}
+
+/** As {@link askSeveral}, for a handler that responds by itself. */
+export function collectReplies (
+  exchange: Exchange,
+  context: RequestContext,
+  requests: readonly Addressed[],
+  deadlineMs: number,
+  collected: (replies: readonly Reply[]) => void
+): void {
   const replies: Reply[] = []
   // The extra count is held until all requests are sent, because a reply may come synchronously.
   let open = requests.length + 1
   const settle = (): void => {
     if (--open > 0) return
     exchange.work = undefined
-    exchange.respond(respond(replies))
+    collected(replies)
   }
   const requester = {
     handleResponse: (part: number, reply: Reply): void => {

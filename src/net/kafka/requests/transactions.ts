@@ -10,8 +10,7 @@ import type {
   ProducerReady,
   TransactionDecided,
   TransactionJoined,
-  TransactionsDescribed,
-  TransactionsListed
+  TransactionsDescribed
 } from '../../../actors/transactions/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { groupPartition } from '../../../base/domain/group-partition.ts'
@@ -23,7 +22,6 @@ import type { addPartitionsToTxn } from '../../../protocol/apis/add-partitions-t
 import type { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'
 import type { endTxn } from '../../../protocol/apis/end-txn.ts'
 import type { initProducerId } from '../../../protocol/apis/init-producer-id.ts'
-import type { listTransactions } from '../../../protocol/apis/list-transactions.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { ActorRequest } from '../../gateway/actor-request.ts'
 import type { Exchange } from '../session.ts'
@@ -377,37 +375,5 @@ export function handleDescribeTransactions (
       )
     }
   })
-  return true
-}
-
-const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
-
-/** Lists only the transactions of this broker. Clients send the request to every broker. */
-export function handleListTransactions (
-  exchange: Exchange,
-  request: RequestOf<typeof listTransactions>,
-  context: RequestContext
-): boolean {
-  type Response = ResponseOf<typeof listTransactions>
-  const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
-  const unknownStates = statesFilter.filter(state => !states.includes(state))
-  const known = statesFilter.filter(state => states.includes(state))
-  // A filter with only unknown states matches nothing.
-  const isEmpty = known.length === 0 && unknownStates.length > 0
-  // A thread's own address lists nothing either; see handleListGroups.
-  const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
-  const requests = targets.map(target => ({
-    target,
-    body: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
-  }))
-  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => ({
-    errorCode: replies.some(({ kind }) => kind === 'undeliverable')
-      ? ErrorCode.COORDINATOR_NOT_AVAILABLE
-      : ErrorCode.NONE,
-    unknownStates,
-    transactions: replies.flatMap(reply =>
-      reply.kind === 'undeliverable' ? [] : (reply as TransactionsListed).transactions
-    )
-  }))
   return true
 }
