@@ -64,6 +64,9 @@ export async function mavenClasspath (name: string, pom: string): Promise<string
 export const kafkaTool = {
   topics: 'org.apache.kafka.tools.TopicCommand',
   configs: 'kafka.admin.ConfigCommand',
+  acls: 'org.apache.kafka.tools.AclCommand',
+  transactions: 'org.apache.kafka.tools.TransactionsCommand',
+  reassignPartitions: 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
   consoleProducer: 'org.apache.kafka.tools.ConsoleProducer',
   consoleConsumer: 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   producerPerformance: 'org.apache.kafka.tools.ProducerPerformance',

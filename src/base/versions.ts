@@ -38,6 +38,9 @@ export const jobCrashesLevel = 8
  */
 export const compactionLevel = 9
 
+/** From this level on, the metadata stores broker settings. Earlier versions do not know that record. */
+export const brokerConfigLevel = 9
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -51,5 +54,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
   6: 'ordered messages',
   7: 'deduplication of messages',
   8: 'postponed jobs, and a count of the crashes of each job',
-  9: 'log compaction, and log-append timestamps'
+  9: 'log compaction, log-append timestamps, and replication throttles'
 }

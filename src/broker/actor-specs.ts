@@ -55,6 +55,8 @@ export interface ReactorInit {
   readonly topicMetrics: SharedArrayBuffer
   /** The slots for compaction rounds; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
+  /** The state of the replication throttle; see runtime/shared-buckets.ts. */
+  readonly replicationBuckets: SharedArrayBuffer
   readonly threads: number
   readonly logger: LoggerOptions
   readonly poolSize: number

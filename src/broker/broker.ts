@@ -11,7 +11,8 @@ import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { ThreadIndex } from '../base/domain/ids.ts'
-import { loggerOptions, openLog, type Logger } from '../base/logging/logger.ts'
+import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
+import { createSharedLevel } from '../base/logging/shared-level.ts'
 import { createMetrics, MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
@@ -50,6 +51,7 @@ import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
+import { createBuckets } from '../runtime/shared-buckets.ts'
 import { jobsPortTaken, startFields } from './log-lines/start.ts'
 
 /**
@@ -118,7 +120,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
   const clock = openClock(clockOption, config)
-  const log = openLog(loggerOptions(config), { node: config.nodeId })
+  const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
+  const log = openLog(logging, { node: config.nodeId })
   const startMs = systemClock.monotonicMs()
   const inMemory = config.dataDir === 'memory'
   const threads = inMemory ? 1 : threadsOf(config)
@@ -151,7 +154,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
     onProgress: hooks.onStartNews
   })
-  const init = place.then(found => reactorInit(config, threads, words, found))
+  const init = place.then(found => reactorInit(config, threads, words, logging, found))
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
@@ -223,7 +226,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   } catch (error) {
     stopped.abort(error)
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
-    if (loggerOptions(config).file !== undefined) {
+    if (logging.file !== undefined) {
       log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
     }
     // This is not a clean stop, so the folder keeps the state that the last run left.
@@ -361,6 +364,7 @@ function reactorInit (
   config: BrokerConfig,
   threads: number,
   words: SharedArrayBuffer,
+  logger: LoggerOptions,
   { directory, port, threadPorts, membership }: Place
 ): ReactorInit {
   const identity = { nodeId: membership.nodeId, clusterId: membership.clusterId, ...advertised(config, port) }
@@ -369,8 +373,9 @@ function reactorInit (
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     cleanerSlots: createSharedSlots(roundsMax),
+    replicationBuckets: createBuckets(),
     threads,
-    logger: loggerOptions(config),
+    logger,
     poolSize: poolSize(),
     broker: identity,
     // If the broker's port is mapped to another advertised port, the thread ports that follow it are assumed to be

@@ -227,10 +227,17 @@ export class PartitionFactory {
     // now, because the next checkpoint no longer records the weaker mode.
     if (context.init.amnesia && opened.relaxed && config.flush === 'always') await notes.write('maybe')
     this.#add(1)
-    const replica = replicas.make(`${topicId}-${partition}` as RaftGroupKey, opened.log, state, {
-      amnesia: await notes.read(),
-      notes
-    }, spec.voters)
+    const replica = replicas.make(
+      `${topicId}-${partition}` as RaftGroupKey,
+      opened.log,
+      state,
+      {
+        amnesia: await notes.read(),
+        notes
+      },
+      spec.voters,
+      follower => replicas.quotas.of(topicId, partition, follower)
+    )
     let closes = false
     const common = {
       topicId,

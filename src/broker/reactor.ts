@@ -201,6 +201,8 @@ class Reactor {
       random: ports.random,
       reader: this.#reader,
       throttle: this.#throttle,
+      clock,
+      metadata: () => this.#gateway?.metadata,
       metrics: this.#metrics,
       logger: this.#logger
     })
@@ -303,7 +305,7 @@ class Reactor {
       idleMs: config.connectionIdleTimeoutMs,
       requestMemoryBytes: Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads)),
       wallMs: () => this.#ports.clock.wallMs(),
-      ...requestSettings(this.#context),
+      ...requestSettings(this.#context, this.#logger),
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {

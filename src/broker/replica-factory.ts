@@ -14,6 +14,11 @@ import type { ReadThrottle } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import { peersId, votesId, type ReactorInit } from './actor-specs.ts'
 import type { RaftLimits } from '../raft/options.ts'
+import type { Clock } from '../base/clock.ts'
+import type { MetadataCache } from '../net/gateway/metadata-cache.ts'
+import type { QuotaOf } from '../replica/throttle.ts'
+import { ReplicationQuotas } from './replication-quotas.ts'
+import { SharedBuckets } from '../runtime/shared-buckets.ts'
 
 /** The most bytes in flight to one follower of one group. */
 const inflightBytesMax = 8 * 1024 * 1024
@@ -31,11 +36,15 @@ export interface ReplicasOptions {
   readonly reader: SegmentReader
   /** Throttles the reads for lagging followers; undefined for no throttle. */
   readonly throttle: ReadThrottle | undefined
+  readonly clock: Clock
+  /** Returns this thread's copy of the metadata, once it has one. */
+  readonly metadata: () => MetadataCache | undefined
   readonly metrics: MetricRow
   readonly logger: Logger
 }
 
 export class ReplicaFactory {
+  readonly quotas: ReplicationQuotas
   readonly #options: ReplicasOptions
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
@@ -45,6 +54,10 @@ export class ReplicaFactory {
     this.#options = options
     this.#timing = timingOf(config)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax: config.performanceMaxBatchBytes }
+    // A throttled leader tries again at each heartbeat, so the buckets must save what is earned in between.
+    const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
+    const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)
+    this.quotas = new ReplicationQuotas(buckets, options.metadata)
   }
 
   /** @param initial  the voters that the group was created with */
@@ -61,7 +74,8 @@ export class ReplicaFactory {
     log: Log,
     state: ReplicaState,
     { amnesia, notes }: { amnesia: AmnesiaNote | undefined, notes: AmnesiaNotes },
-    intendedMembers: readonly MemberId[] = []
+    intendedMembers: readonly MemberId[] = [],
+    quotaOf?: QuotaOf
   ): Replica {
     const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
     return new Replica({
@@ -76,6 +90,7 @@ export class ReplicaFactory {
       limits: this.#limits,
       // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
+      quotaOf,
       onElection: () => row.add(metrics.elections),
       onDamage: (offset, from) => {
         if (from !== init.membership.member) {

@@ -1,5 +1,7 @@
 /** Derives the settings that responses to clients depend on from the broker's configuration. */
 import type { ControllerOptions } from '../actors/controller/options.ts'
+import type { Logger } from '../base/logging/logger.ts'
+import { SharedLevel } from '../base/logging/shared-level.ts'
 import type { RequestOptions } from '../net/kafka/request-context.ts'
 import { ThreadAddresses } from '../net/kafka/thread-addresses.ts'
 import { threadOf } from '../runtime/placement.ts'
@@ -10,7 +12,7 @@ import { batchCompressor, compressionDefaults } from './topic-compression.ts'
 
 type Settings = Pick<
   RequestOptions,
-  'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads'
+  'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads' | 'logLevel'
 >
 
 /** Returns the ports and actor placement of this broker's threads, if the threads have their own addresses. */
@@ -21,12 +23,13 @@ export const reachableThreads = (
     ? undefined
     : { ports: threadPorts, threadOf: actor => threadOf(system.placement.lookup(actor)) }
 
-export function requestSettings (context: ThreadContext<ReactorInit>): Settings {
-  const { init: { config, broker }, thread, system } = context
+export function requestSettings (context: ThreadContext<ReactorInit>, logger: Logger): Settings {
+  const { init: { config, broker, logger: { sharedLevel } }, thread, system } = context
   return {
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
     brokerSettings: describedSettings(config, broker),
+    logLevel: sharedLevel === undefined ? undefined : announced(new SharedLevel(sharedLevel), logger),
     topicDefaults: {
       ...compressionDefaults(config),
       ...config.deduplicationEnabled ? { 'ringmq.dedup': 'content' } : {}
@@ -34,5 +37,18 @@ export function requestSettings (context: ThreadContext<ReactorInit>): Settings 
     compress: batchCompressor(config.compressionThresholdBytes, () => system.turn),
     // This is set even if the local threads have no addresses, so that all brokers give clients the same metadata.
     threads: new ThreadAddresses(thread, actor => threadOf(system.placement.lookup(actor)))
+  }
+}
+
+/** Logs each change of the level, if either the old or the new level shows warnings. */
+function announced (shared: SharedLevel, logger: Logger): RequestOptions['logLevel'] {
+  return {
+    get: () => shared.get(),
+    set: to => {
+      const fields = { from: shared.get(), to }
+      if (!logger.isLevelEnabled('warn')) shared.set(to)
+      logger.warn(fields, 'a client changed the log level')
+      shared.set(to)
+    }
   }
 }

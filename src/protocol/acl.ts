@@ -1,7 +1,8 @@
-/** The fields that the ACL APIs share. Version 1 of each API adds the pattern type, which is "literal" before. */
+/** The fields that the ACL APIs share. */
 import { int8, string } from './schema.ts'
 
-const patternType = int8().since(1).or(3)
+/** How a resource name is compared: 3 is literally, and 4 as a prefix. */
+const patternType = int8().or(3)
 
 /** The resources that an ACL applies to. */
 export const aclResource = { resourceType: int8(), resourceName: string(), patternType }

@@ -231,10 +231,10 @@ t.test('ListConfigResources names topics and brokers', async t => {
     const { errorCode, configResources } = await client.call(listConfigResources, 1, { resourceTypes })
     return [errorCode, ...configResources.map(({ resourceType, resourceName }) => `${resourceType} ${resourceName}`)]
   }
-  t.strictSame(await list(), [0, '4 1', '2 a'])
+  t.strictSame(await list(), [0, '4 1', '8 1', '2 a'])
   t.strictSame(await list(topicType, topicType), [0, '2 a'])
   t.strictSame(await list(brokerType), [0, '4 1'])
-  t.strictSame(await list(8, 16, 32), [0])
+  t.strictSame(await list(8, 16, 32), [0, '8 1'])
   t.strictSame(await list(topicType, 99), [ErrorCode.UNSUPPORTED_VERSION])
   t.match(
     await client.call(listConfigResources, 0, {}),

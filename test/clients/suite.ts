@@ -2,10 +2,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { administration } from './administration.ts'
 import { applies, checks, newTopic } from './checks.ts'
 import type { Client } from './client.ts'
 import { failover, upgrade } from './failover/failover.ts'
 import { hidden } from './hidden.ts'
+import { java } from './java.ts'
 import { type OwnBroker, startOwnBroker } from './own-broker.ts'
 import type { Results } from './results.ts'
 import { type TextFile, writeTextFile } from './text-file.ts'
@@ -17,7 +19,7 @@ export interface SuiteOptions {
   /** HOST:PORT of a broker that runs; without it one is started in a process of its own. */
   readonly broker: string | undefined
   readonly clients: readonly Client[]
-  /** Names of checks, `hidden`, `transactions`, `chains`, `failover` and `upgrade`; all by default. */
+  /** Names of checks, `hidden`, `administration`, `transactions`, `chains`, `failover` and `upgrade`; all by default. */
   readonly checks: readonly string[] | undefined
   readonly fileBytes: number
 }
@@ -36,6 +38,7 @@ export async function runSuite (options: SuiteOptions, results: Results): Promis
       if (options.checks?.includes('transactions') ?? true) {
         await transactions(results, ready, join(directory, 'transactions'))
       }
+      if (ready.includes(java) && (options.checks?.includes('administration') ?? true)) await administration(results)
       if (options.checks?.includes('chains') ?? true) await chains(results, ready)
       if (options.checks?.includes('failover') ?? true) await failover(results, ready)
       if (options.checks?.includes('upgrade') ?? true) await upgrade(results, ready)

@@ -6,6 +6,7 @@ import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
 import { createSharedSlots } from '../../src/runtime/shared-slots.ts'
+import { createBuckets } from '../../src/runtime/shared-buckets.ts'
 import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { featureRange } from '../../src/base/versions.ts'
@@ -254,6 +255,7 @@ export class SimBroker {
       metrics: createMetrics(2),
       topicMetrics: createTopicMetrics(1, 0),
       cleanerSlots: createSharedSlots(1),
+      replicationBuckets: createBuckets(),
       threads: 1,
       logger: { level: 'silent', file: undefined },
       poolSize: 4,

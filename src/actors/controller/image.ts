@@ -137,7 +137,8 @@ export function clusterImage (
     })),
     controller: nodeOf(controller, state),
     self: self.nodeId,
-    featureLevel: state.featureLevel
+    featureLevel: state.featureLevel,
+    ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs }
   }
 }
 

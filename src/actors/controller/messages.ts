@@ -1,6 +1,7 @@
 /** The controller's requests and replies, and the image of the cluster's metadata that every thread holds. */
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
+import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
 
@@ -143,16 +144,23 @@ export interface ConfigRequest {
   readonly changes: readonly ConfigChange[]
 }
 
+export interface BrokerConfigRequest extends Omit<ConfigRequest, 'topic'> {
+  /** The broker's node id, or the empty string for the defaults of all brokers. */
+  readonly broker: string
+}
+
 /** The reply is {@link ConfigsAltered}, sent once the change is durable. Partitions apply the change asynchronously. */
 export interface AlterConfigs extends Request {
   readonly kind: 'alter-configs'
   readonly topics: readonly ConfigRequest[]
+  /** Since feature level 9. */
+  readonly brokers?: readonly BrokerConfigRequest[]
   readonly validateOnly: boolean
 }
 
 export interface ConfigsAltered extends Reply {
   readonly kind: 'configs-altered'
-  /** The results, in the order of the request. */
+  /** The results of the topics and then of the brokers, in the order of the request. */
   readonly results: readonly NamedResult[]
 }
 
@@ -449,6 +457,8 @@ export interface ClusterImage {
   readonly self: NodeId
   /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
   readonly featureLevel: number
+  /** The broker settings that the metadata stores. Omitted if there are none. */
+  readonly brokerConfigs?: BrokerConfigs
 }
 
 export interface PartitionImage {

@@ -64,7 +64,11 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
     case 'create-partitions':
       return { kind: 'partitions-created', results: request.topics.map(({ name }) => ({ name, ...problem })) }
     case 'alter-configs':
-      return { kind: 'configs-altered', results: request.topics.map(({ topic }) => ({ name: topic, ...problem })) }
+      return {
+        kind: 'configs-altered',
+        results: [...request.topics.map(({ topic }) => topic), ...(request.brokers ?? []).map(({ broker }) => broker)]
+          .map(name => ({ name, ...problem }))
+      }
     case 'alter-reassignments':
       return { kind: 'reassignments-altered', ...problem, results: [] }
     case 'list-reassignments':

@@ -31,8 +31,6 @@ export const dedupMessagesMax = 500_000
 const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
 const tiered = 'Applies to tiered storage, which RingMQ does not support yet.'
-const throttled = "Selects replicas for Kafka's replication throttle, which RingMQ does not have; " +
-  '`replication_throttle` limits all replicas that are behind.'
 
 export const topicSettings: readonly TopicSetting[] = [
   {
@@ -388,16 +386,16 @@ export const topicSettings: readonly TopicSetting[] = [
     type: 'list',
     element: replicas,
     fallback: '',
-    idle: true,
-    doc: throttled
+    doc: "The replicas, as `PARTITION:BROKER` or `*`, that send at most their broker's " +
+      '`leader.replication.throttled.rate` to replicas that are catching up.'
   },
   {
     name: 'follower.replication.throttled.replicas',
     type: 'list',
     element: replicas,
     fallback: '',
-    idle: true,
-    doc: throttled
+    doc: "The replicas, as `PARTITION:BROKER` or `*`, that catch up at no more than their broker's " +
+      '`follower.replication.throttled.rate`.'
   }
 ]
 

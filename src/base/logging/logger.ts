@@ -4,16 +4,17 @@
  */
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
-import { pino } from 'pino'
+import { type Logger as PinoLogger, pino } from 'pino'
 import type { BrokerConfig } from '../config/config.ts'
 import { logText } from './log-text.ts'
 import { LogWriter } from './log-writer.ts'
 import { type LogFileOptions, prepareLogFile, watchLogFile } from './log-file.ts'
+import { type LogLevel, SharedLevel } from './shared-level.ts'
 
-export type LogLevel = BrokerConfig['loggingLevel']
+export type { LogLevel }
 type Fields = Readonly<Record<string, unknown>>
 
-/** A line below the level costs one empty call; build costly fields only under {@link Logger.isLevelEnabled}. */
+/** A line below the level costs next to nothing; build costly fields only under {@link Logger.isLevelEnabled}. */
 export interface Logger {
   trace(fields: Fields, message: string): void
   debug(fields: Fields, message: string): void
@@ -29,6 +30,8 @@ export interface Logger {
 /** The options are plain data, because the main thread passes them to each worker, which opens its own logger. */
 export interface LoggerOptions {
   readonly level: LogLevel
+  /** The memory of a {@link SharedLevel}, which then replaces `level`. */
+  readonly sharedLevel?: SharedArrayBuffer
   /** The log file, or undefined for stderr. */
   readonly file: LogFileOptions | undefined
   /** Whether lines are human-readable text rather than JSON. */
@@ -93,11 +96,30 @@ export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = t
     }
   )
   return {
-    logger,
+    logger: options.sharedLevel === undefined ? logger : following(logger, new SharedLevel(options.sharedLevel)),
     flush: () => writer.flush(),
     close: async () => {
       await stopWatching?.()
       await writer.close()
     }
+  }
+}
+
+/** Returns a logger that adopts the shared level before each line. */
+function following (logger: PinoLogger, shared: SharedLevel): Logger {
+  const current = (): PinoLogger => {
+    const level = shared.get()
+    if (logger.level !== level) logger.level = level
+    return logger
+  }
+  return {
+    trace: (fields, message) => current().trace(fields, message),
+    debug: (fields, message) => current().debug(fields, message),
+    info: (fields, message) => current().info(fields, message),
+    warn: (fields, message) => current().warn(fields, message),
+    error: (fields, message) => current().error(fields, message),
+    fatal: (fields, message) => current().fatal(fields, message),
+    isLevelEnabled: level => current().isLevelEnabled(level),
+    child: fields => following(logger.child(fields), shared)
   }
 }

@@ -28,8 +28,11 @@ export class MetadataCache {
   currentAtMs = -Infinity
   /** False until the controller has sent the first image. Until then, a topic missing from the cache may exist. */
   ready = false
+  /** Is replaced at every change, so that values derived from the metadata can be cached. */
+  revision: object = {}
 
   replace (topics: readonly TopicImage[], cluster: ClusterImage): void {
+    this.revision = {}
     this.#byName.clear()
     this.#byId.clear()
     for (const topic of topics) this.#set(topic)
@@ -38,6 +41,7 @@ export class MetadataCache {
   }
 
   change ({ topics, deleted, cluster }: MetadataChanged): void {
+    this.revision = {}
     if (cluster !== null) this.#setCluster(cluster)
     for (const topic of topics) this.#set(topic)
     for (const id of deleted) {
@@ -111,8 +115,8 @@ export function openPartition (topic: TopicImage | undefined, index: number): Pa
 }
 
 /**
- * Whether the partition must look empty to clients. The records of internal topics are not messages, but programs that
- * iterate over all topics must not fail on them.
+ * Whether the partition's offsets must be reported as those of an empty log. Clients cannot fetch from internal topics,
+ * but programs that list the offsets of all topics must not fail on them.
  */
 export function seemsEmpty (topic: TopicImage | undefined, index: number): boolean {
   return topic !== undefined && isInternal(topic) && topic.partitions[index] !== undefined

@@ -1,6 +1,7 @@
 /** The context that the Kafka server provides to request handlers. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
+import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
 import type { DescribedSetting } from '../../base/config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
@@ -28,6 +29,8 @@ export interface RequestOptions {
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
   /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */
   readonly brokerSettings: ReadonlyMap<string, DescribedSetting>
+  /** The log level of all threads. If absent, clients see no loggers. */
+  readonly logLevel?: Pick<SharedLevel, 'get' | 'set'> | undefined
   readonly topicMetrics?: TopicMetrics
   /** If absent, threads are not advertised to clients. */
   readonly threads?: ThreadAddresses | undefined

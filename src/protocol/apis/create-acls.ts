@@ -6,7 +6,7 @@ import { array, int16, int32, string } from '../schema.ts'
 export const createAcls = defineApi({
   key: 30,
   name: 'createAcls',
-  versions: [0, 3],
+  versions: [1, 3],
   flexibleSince: 2,
   request: {
     creations: array({ ...aclResource, ...aclEntry })

@@ -6,7 +6,7 @@ import { array, int16, int32, string } from '../schema.ts'
 export const deleteAcls = defineApi({
   key: 31,
   name: 'deleteAcls',
-  versions: [0, 3],
+  versions: [1, 3],
   flexibleSince: 2,
   request: {
     filters: array(aclFilter)

@@ -6,7 +6,7 @@ import { array, int16, int32, string } from '../schema.ts'
 export const describeAcls = defineApi({
   key: 29,
   name: 'describeAcls',
-  versions: [0, 3],
+  versions: [1, 3],
   flexibleSince: 2,
   request: aclFilter,
   response: {

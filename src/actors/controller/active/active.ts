@@ -10,6 +10,7 @@ import type { Decided, StateMachineHost } from '../../../replica/state-machine.t
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
 import type { Candidate } from './assignment.ts'
+import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
   commonLevel,
@@ -202,8 +203,9 @@ export class Active {
         return [records, { kind: 'topics-deleted', results }]
       }
       case 'alter-configs': {
-        const { records, results } = decideAlterConfigs(request.topics, state)
-        return [records, { kind: 'configs-altered', results }]
+        const decisions = [decideAlterConfigs(request.topics, state), decideBrokerConfigs(request.brokers ?? [], state)]
+        const results = decisions.flatMap(({ results }) => results)
+        return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
       }
       case 'alter-reassignments': {
         const { records, results } = decideReassignments(request, state)

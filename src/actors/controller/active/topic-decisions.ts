@@ -2,6 +2,7 @@
  * Decides requests about topics. These functions return records for valid changes and errors for the rest, and change
  * no state.
  */
+import { isThrottledReplicas } from '../../../base/config/replication-rates.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
@@ -202,7 +203,10 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
     if (topic === undefined) {
       return rejection(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
     }
-    if (isInternal(topic)) return { name: request.topic, ...internalProblem(topic.name) }
+    // Internal topics move like any other, so their moves can be throttled.
+    const onlyThrottles = !request.replace && request.changes.length > 0 &&
+      request.changes.every(({ name }) => isThrottledReplicas(name))
+    if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
     const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
     const altered = alteredConfig(topic.config, request, { replicas, featureLevel: state.featureLevel })
     if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)

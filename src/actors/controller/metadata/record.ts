@@ -97,6 +97,14 @@ export interface BrokerUnregistered {
   readonly nodeId: NodeId
 }
 
+/** Replaces the stored settings of a broker, or the defaults of all brokers. Since feature level 9. */
+export interface BrokerConfigChanged {
+  readonly kind: 'broker-config-changed'
+  /** The broker's node id, or the empty string for the defaults. */
+  readonly broker: string
+  readonly config: Readonly<Record<string, string>>
+}
+
 /** Assigns message group slots to partitions, for as long as the topic exists. Since feature level 6. */
 export interface SlotsTaken {
   readonly kind: 'slots-taken'
@@ -130,6 +138,7 @@ export type MetadataRecord =
   BrokerUnfenced |
   BrokerDraining |
   BrokerUnregistered |
+  BrokerConfigChanged |
   SlotsTaken |
   FeatureFinalized |
   ProducerIdsReserved

@@ -5,6 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
+import type { BrokerConfigs } from '../../../base/config/replication-rates.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
@@ -70,6 +71,8 @@ export interface MetadataTables {
   readonly names: ReadonlyArray<readonly [string, NodeId]>
   readonly producerIdEnd: number
   readonly featureLevel: number
+  /** Omitted if empty, as in the snapshots of earlier versions. */
+  readonly brokerConfigs?: BrokerConfigs
 }
 
 /** The load of one member by target assignment: replicas being added count, and those being removed do not. */
@@ -107,6 +110,8 @@ export class MetadataState {
    */
   producerIdEndAtDeletion = 0
   featureLevel = firstFeatureLevel
+  /** Is replaced and never modified, because two states share it. */
+  brokerConfigs: BrokerConfigs = {}
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
   readonly #loads = new Map<MemberId, Load>()
@@ -122,19 +127,20 @@ export class MetadataState {
 
   /** Returns the tables for a snapshot. Their contents are borrowed, and change with the state. */
   tables (): MetadataTables {
-    const { topics, brokers, members, producerIdEnd, featureLevel } = this
+    const { topics, brokers, members, producerIdEnd, featureLevel, brokerConfigs } = this
     return {
       topics: [...topics.values()],
       brokers: [...brokers.values()],
       members: [...members],
       names: [...this.#nodeByName],
       producerIdEnd,
-      featureLevel
+      featureLevel,
+      ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs }
     }
   }
 
   /** Replaces this state with that of a snapshot. */
-  load ({ topics, brokers, members, names, producerIdEnd, featureLevel }: MetadataTables): void {
+  load ({ topics, brokers, members, names, producerIdEnd, featureLevel, brokerConfigs = {} }: MetadataTables): void {
     for (const map of [
       this.topics,
       this.brokers,
@@ -159,6 +165,7 @@ export class MetadataState {
     for (const [name, nodeId] of names) this.#nodeByName.set(name, nodeId)
     this.producerIdEnd = this.producerIdEndAtDeletion = producerIdEnd
     this.featureLevel = featureLevel
+    this.brokerConfigs = brokerConfigs
   }
 
   clone (): MetadataState {
@@ -174,6 +181,7 @@ export class MetadataState {
     copy.producerIdEnd = this.producerIdEnd
     copy.producerIdEndAtDeletion = this.producerIdEndAtDeletion
     copy.featureLevel = this.featureLevel
+    copy.brokerConfigs = this.brokerConfigs
     return copy
   }
 
@@ -268,7 +276,9 @@ export class MetadataState {
         return this.#changeBroker(record.nodeId, { draining: record.draining })
       case 'broker-struck-off':
         this.brokers.delete(record.nodeId)
-        return { brokers: true }
+        return this.#configureBroker(String(record.nodeId), {})
+      case 'broker-config-changed':
+        return this.#configureBroker(record.broker, record.config)
       case 'feature-finalized':
         this.featureLevel = Math.max(this.featureLevel, record.level)
         return { brokers: true }
@@ -412,6 +422,12 @@ export class MetadataState {
     const broker = this.brokers.get(nodeId)
     if (broker === undefined) return {}
     this.brokers.set(nodeId, { ...broker, ...change })
+    return { brokers: true }
+  }
+
+  #configureBroker (broker: string, config: BrokerConfigs[string]): Change {
+    const configs = Object.entries({ ...this.brokerConfigs, [broker]: config })
+    this.brokerConfigs = Object.fromEntries(configs.filter(([, config]) => Object.keys(config).length > 0))
     return { brokers: true }
   }
 

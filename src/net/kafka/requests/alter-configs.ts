@@ -1,29 +1,22 @@
 /**
- * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics; a broker's settings cannot
- * change while it runs.
+ * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics and the replication rates of
+ * brokers. A broker changes its own log level, and its other settings cannot change while it runs.
  */
-import type { ConfigChange, ConfigRequest, ConfigsAltered } from '../../../actors/controller/messages.ts'
+import type { ConfigChange, ConfigsAltered } from '../../../actors/controller/messages.ts'
+import { allBrokers, isRate } from '../../../base/config/replication-rates.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { brokerConfigLevel } from '../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterConfigs } from '../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../protocol/apis/incremental-alter-configs.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController } from './ask-controller.ts'
-import { configResource, isThisBroker } from './config-resources.ts'
+import { alterLoggers } from './broker-loggers.ts'
+import { configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
 import { repeated } from './distinct.ts'
 
 const deadlineMs = 30_000
-
-interface Outcome {
-  readonly errorCode: number
-  readonly errorMessage: string | null
-}
-const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
-const rejection = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({
-  errorCode,
-  errorMessage
-})
 
 interface Resource {
   readonly resourceType: number
@@ -34,7 +27,7 @@ interface Resource {
   readonly unknownOperation?: number | undefined
 }
 
-/** Replaces all settings of a topic: those that the request does not name go back to their defaults. */
+/** Replaces all settings of a resource: those that the request does not name go back to their defaults. */
 export function handleAlterConfigs (
   exchange: Exchange,
   { resources, validateOnly }: RequestOf<typeof alterConfigs>,
@@ -56,7 +49,7 @@ export function handleAlterConfigs (
 
 const operations: ReadonlyArray<ConfigChange['operation']> = ['set', 'delete', 'append', 'subtract']
 
-/** Changes individual settings of a topic. */
+/** Changes individual settings of a resource. */
 export function handleIncrementalAlterConfigs (
   exchange: Exchange,
   { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>,
@@ -92,31 +85,42 @@ function alter (
   const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
   const twice = repeated(resources.map(keyOf))
   const outcomes = resources.map(resource =>
-    twice.has(keyOf(resource)) ? rejection('the resource is named twice') : decidedHere(resource, context)
+    twice.has(keyOf(resource)) ? rejection('the resource is named twice') : decidedHere(resource, validateOnly, context)
   )
-  const topics = resources.filter((_, i) => outcomes[i] === undefined).map((
-    { resourceName, replace, changes }
-  ): ConfigRequest => ({ topic: resourceName, replace, changes }))
-  const respond = (ofTopic: (topic: string) => Outcome): Response => ({
-    resources: resources.map(({ resourceType, resourceName }, i) => {
-      const { errorCode, errorMessage } = outcomes[i] ?? ofTopic(resourceName)
-      return { errorCode, errorMessage, resourceType, resourceName }
+  const undecided = (type: number): Resource[] =>
+    resources.filter(({ resourceType }, i) => outcomes[i] === undefined && resourceType === type)
+  const [topics, brokers] = [undecided(configResource.topic), undecided(configResource.broker)]
+  const respond = (decided: (resource: Resource) => Outcome): Response => ({
+    resources: resources.map((resource, i) => {
+      const { errorCode, errorMessage } = outcomes[i] ?? decided(resource)
+      return { errorCode, errorMessage, resourceType: resource.resourceType, resourceName: resource.resourceName }
     })
   })
-  if (topics.length === 0) {
+  if (topics.length + brokers.length === 0) {
     exchange.respond(respond(() => done))
     return
   }
+  const ofBrokers = brokers.map(({ resourceName, replace, changes }) => ({
+    broker: resourceName === allBrokers ? allBrokers : String(context.options.broker.nodeId),
+    replace,
+    changes
+  }))
+  const request = {
+    kind: 'alter-configs',
+    topics: topics.map(({ resourceName, replace, changes }) => ({ topic: resourceName, replace, changes })),
+    ...ofBrokers.length === 0 ? {} : { brokers: ofBrokers },
+    validateOnly
+  } as const
   askController(
     exchange,
     context,
-    { kind: 'alter-configs', topics, validateOnly },
+    request,
     deadlineMs,
     (errorCode, errorMessage) => respond(() => ({ errorCode, errorMessage })),
     ({ results }: ConfigsAltered) => {
-      const byName = new Map(topics.map(({ topic }, i) => [topic, results[i]]))
-      return respond(topic =>
-        byName.get(topic) ?? rejection('the controller returned no result', ErrorCode.UNKNOWN_SERVER_ERROR)
+      const resultOf = new Map([...topics, ...brokers].map((resource, i) => [resource, results[i]]))
+      return respond(resource =>
+        resultOf.get(resource) ?? rejection('the controller returned no result', ErrorCode.UNKNOWN_SERVER_ERROR)
       )
     }
   )
@@ -124,33 +128,52 @@ function alter (
 
 /** Returns the result for a resource that needs no controller, or undefined if the controller has to decide. */
 function decidedHere (
-  { resourceType, resourceName, changes, unknownOperation }: Resource,
-  { options }: RequestContext
+  { resourceType, resourceName, replace, changes, unknownOperation }: Resource,
+  validateOnly: boolean,
+  { options, metadata }: RequestContext
 ): Outcome | undefined {
   const [again] = repeated(changes.map(({ name }) => name))
   if (again !== undefined) return rejection(`${again} is named twice`)
   if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
   const empty = changes.find(({ operation, value }) => value === null && operation !== 'delete')
   if (empty !== undefined) return rejection(`${empty.name} has no value`)
-  // Only topic settings can change. Deleting other settings succeeds, because Kafka's tools do that to clean up
+  // Deleting a setting that cannot be set succeeds, because Kafka's tools do that to clean up
   // (kafka-reassign-partitions --verify).
-  const [first] = changes.filter(({ operation }) => operation !== 'delete')
+  const written = changes.filter(({ operation }) => operation !== 'delete').map(({ name }) => name)
+  const notHere = rejection(`this is broker ${options.broker.nodeId}`)
   switch (resourceType) {
     case configResource.topic:
       return resourceName === '' ? rejection('the name of the topic is missing') : undefined
     case configResource.broker:
-      if (!isThisBroker(resourceName, options.broker.nodeId)) {
-        return rejection(`this is broker ${options.broker.nodeId}`)
-      }
-      return first === undefined
-        ? done
-        : rejection(`${first.name} cannot change while the broker runs: its settings are in its configuration`)
+      return isThisBroker(resourceName, options.broker.nodeId)
+        ? decidedForBroker(written, metadata.cluster.featureLevel)
+        : notHere
+    case configResource.brokerLogger:
+      if (replace) return rejection('only IncrementalAlterConfigs can change a log level')
+      return resourceName !== allBrokers && isThisBroker(resourceName, options.broker.nodeId)
+        ? alterLoggers(changes, validateOnly, options)
+        : notHere
     case configResource.clientMetrics:
     case configResource.group:
-      return first === undefined
+      return written.length === 0
         ? done
         : rejection(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
     default:
       return rejection(`resources of type ${resourceType} have no settings here`)
   }
+}
+
+/** @param written  the settings that the request does not merely delete */
+function decidedForBroker (written: readonly string[], featureLevel: number): Outcome | undefined {
+  const fixed = written.find(name => !isRate(name))
+  if (fixed !== undefined) {
+    return rejection(`${fixed} cannot change while the broker runs: its settings are in its configuration`)
+  }
+  if (featureLevel >= brokerConfigLevel) return undefined
+  // The active controller may run an earlier version, which would ignore the request.
+  return written.length === 0 ? done : rejection(
+    `${written[0]} needs feature level ${brokerConfigLevel}, and the cluster is at level ${featureLevel}; ` +
+      'after all brokers are upgraded, run: ringmq cluster upgrade',
+    ErrorCode.INVALID_CONFIG
+  )
 }

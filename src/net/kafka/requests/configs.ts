@@ -1,5 +1,6 @@
 /** DescribeConfigs and ListConfigResources for topics and brokers, served from this thread's copy of the metadata. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { allBrokers, type BrokerConfigs, rateSettings } from '../../../base/config/replication-rates.ts'
 import type { DescribedSetting } from '../../../base/config/setting-value.ts'
 import {
   canonicalValue,
@@ -12,8 +13,9 @@ import type { describeConfigs } from '../../../protocol/apis/describe-configs.ts
 import type { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
+import { loggers } from './broker-loggers.ts'
 import { liveBrokers } from './cluster.ts'
-import { configResource, configSource, isThisBroker } from './config-resources.ts'
+import { configResource, configSource, isThisBroker, type Outcome, rejection } from './config-resources.ts'
 import { mergedBy } from './distinct.ts'
 
 type Result = ResponseOf<typeof describeConfigs>['results'][number]
@@ -27,10 +29,6 @@ interface Synonym {
 interface Detail {
   readonly synonyms?: boolean
   readonly documentation?: boolean
-}
-interface Problem {
-  readonly errorCode: number
-  readonly errorMessage: string
 }
 
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
@@ -76,11 +74,8 @@ function describe (
   { options, metadata }: RequestContext,
   ofTopic: ReturnType<typeof topicDescriber>,
   detail: Detail
-): readonly Entry[] | Problem {
-  const rejection = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Problem => ({
-    errorCode,
-    errorMessage
-  })
+): readonly Entry[] | Outcome {
+  const { nodeId } = options.broker
   switch (type) {
     case configResource.topic: {
       const problem = topicNameProblem(name)
@@ -90,20 +85,44 @@ function describe (
         ? rejection(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         : ofTopic(topic.config)
     }
-    case configResource.broker:
-      if (!isThisBroker(name, options.broker.nodeId)) return rejection(`this is broker ${options.broker.nodeId}`)
-      return name === ''
-        ? []
-        : Array.from(
-          options.brokerSettings.values(),
-          setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
-        )
+    case configResource.broker: {
+      if (!isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
+      const stored = metadata.cluster.brokerConfigs ?? {}
+      if (name === allBrokers) return storedRates(stored, [allBrokers], detail)
+      const configured = Array.from(
+        options.brokerSettings.values(),
+        setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
+      )
+      return [...configured, ...storedRates(stored, [String(nodeId), allBrokers], detail)]
+    }
+    case configResource.brokerLogger:
+      if (name === allBrokers || !isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
+      return loggers(options).map(({ name, value }) => ({
+        ...entryOf({ name, type: 'string', doc: 'The lowest level that is logged.' }, [], value, false, detail),
+        configSource: configSource.logger
+      }))
     case configResource.clientMetrics:
     case configResource.group:
       return name === '' ? rejection('the name is missing') : []
     default:
       return rejection(`resources of type ${type} have no settings here`)
   }
+}
+
+/**
+ * Describes the replication rates that are set.
+ * @param brokers  the keys of `stored` that apply, in order of precedence
+ */
+function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail: Detail): Entry[] {
+  return rateSettings.flatMap(setting => {
+    const { name } = setting
+    const synonyms = brokers.flatMap(broker => {
+      const value = stored[broker]?.[name]
+      const source = broker === allBrokers ? configSource.allBrokers : configSource.broker
+      return value === undefined ? [] : [{ name, value, source }]
+    })
+    return synonyms.length === 0 ? [] : [entryOf(setting, synonyms, synonyms[0]!.value, false, detail)]
+  })
 }
 
 /**
@@ -174,9 +193,9 @@ export function handleListConfigResources (
     exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] } satisfies Response)
     return true
   }
-  const brokers = isRequested(configResource.broker)
-    ? liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType: configResource.broker }))
-    : []
+  const brokers = [configResource.broker, configResource.brokerLogger].filter(isRequested).flatMap(resourceType =>
+    liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType }))
+  )
   const topics = isRequested(configResource.topic)
     ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))
     : []
