@@ -6,9 +6,10 @@ import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { until } from '../until.ts'
+import { Brokers } from './brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
-import { createTopic } from './requests.ts'
+import { append, batchOf, createTopic } from './requests.ts'
 
 t.setTimeout(600_000)
 
@@ -78,6 +79,37 @@ t.test('replication rates are validated, override the default, and outlive a res
   t.same(await describe(again, ownBroker, rate), ['1000', 3])
   t.equal(await alter(again, allBrokers, rate, null), NONE)
   t.same(await describe(again, allBrokers, rate), [])
+})
+
+t.test('a throttle holds back the move of the listed replica only, until it is removed', async t => {
+  const brokers = await Brokers.three(t)
+  const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
+  const target = nodeId % 3 + 1
+  const client = await openClient(t, brokers.running.get(0)!)
+  const names = ['held', 'free']
+  const assignments = [{ partitionIndex: 0, brokerIds: [nodeId] }]
+  await client.call(apis.createTopics, 7, {
+    topics: names.map(name => ({ name, numPartitions: -1, replicationFactor: -1, assignments })),
+    timeoutMs: 30_000
+  })
+  for (const name of names) await until(async () => (await append(client, name, 0, batchOf(['x']))).errorCode === NONE)
+  const followerRate = 'follower.replication.throttled.rate'
+  t.equal(await alter(client, allBrokers, followerRate, '0'), NONE)
+  t.equal(await alter(client, [2, 'held'], 'follower.replication.throttled.replicas', `0:${target}`), NONE)
+  const moving = async (): Promise<string[]> =>
+    (await client.call(apis.listPartitionReassignments, 0, { topics: null, timeoutMs: 30_000 })).topics
+      .map(({ name }) => name)
+  // The second move takes as many steps as the first, and starts later.
+  for (const name of names) {
+    await client.call(apis.alterPartitionReassignments, 0, {
+      topics: [{ name, partitions: [{ index: 0, replicas: [nodeId, target] }] }],
+      timeoutMs: 30_000
+    })
+  }
+  await until(async () => !(await moving()).includes('free'))
+  t.same(await moving(), ['held'])
+  t.equal(await alter(client, allBrokers, followerRate, null), NONE)
+  await until(async () => (await moving()).length === 0)
 })
 
 t.test('the throttled replicas are the only settings of an internal topic that can change', async t => {
