@@ -38,6 +38,15 @@ export class CompressionError extends Error {
 export class UnpackedSizeError extends CompressionError {}
 
 /**
+ * Loads the codec's package, if it has one. {@link decompress} reports a failure to do so as malformed input.
+ * @throws if the package cannot be loaded
+ */
+export function loadCodec (codec: number): void {
+  if (codec === Codec.snappy) loadSnappy()
+  else if (codec === Codec.lz4) loadLz4()
+}
+
+/**
  * Returns the compressed bytes: a gzip stream, a raw snappy block, an LZ4 frame with independent blocks, or a zstd
  * frame. With `none` it returns the input itself.
  */
