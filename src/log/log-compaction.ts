@@ -84,8 +84,8 @@ export class LogCompaction {
   readonly #onRound: LogOptions['onRound']
   #running: Running | undefined
   #damaged: Segment | undefined
-  /** The free space at which the last round ran out of it; -1 if it did not. */
-  #fullAtBytes = -1
+  /** Set if the last round ran out of space. With no more space and no more keys, another would do the same. */
+  #full: { readonly freeBytes: number, readonly cleanTo: Offset } | undefined
   /** The segment of the last event 'swapped'. */
   swapped: Swapped | undefined
   /** The outcome of the last event 'round-ended'. */
@@ -158,7 +158,7 @@ export class LogCompaction {
       keys: 0,
       next: 0,
       group: undefined,
-      merges: this.#fullAtBytes < 0,
+      merges: this.#full === undefined,
       left: { purgeFrom: Infinity, tombstones: 0, unreadable: undefined },
       bytesBefore: 0,
       bytesAfter: 0
@@ -219,7 +219,9 @@ export class LogCompaction {
 
   async #prepare (round: Round): Promise<Interrupted | undefined> {
     const freeBytes = await this.#files.freeBytes()
-    if (freeBytes < freeBytesMin(round) || freeBytes <= this.#fullAtBytes) return { state: 'full' }
+    const full = this.#full
+    const isFutile = full !== undefined && freeBytes <= full.freeBytes && round.cleanTo <= full.cleanTo
+    if (freeBytes < freeBytesMin(round) || isFutile) return { state: 'full' }
     await this.#files.syncAll()
     if (round.expires) await this.#loadTimes()
     return undefined
@@ -262,10 +264,12 @@ export class LogCompaction {
     const inputs = inputsIn(segments, next, end, round)
     if (inputs.length === 0) return this.#end(running, this.#done(running), out)
     const first = segments.findIndex(({ base }) => base === inputs[0]!.base)
+    const { segmentBytesMax, retentionMs, retentionBytes } = this.#log.config()
+    const expires = round.expires && (retentionMs >= 0 || retentionBytes >= 0)
     inputs.length = mergedCount(
       inputs,
-      running.merges ? this.#log.config().segmentBytesMax : 0,
-      index => !round.expires || segments[first + index]!.maxTimestamp === -1
+      running.merges ? segmentBytesMax : 0,
+      index => !expires || segments[first + index]!.maxTimestamp === -1
     )
     running.group = { segments: segments.slice(first, first + inputs.length), inputs }
     this.#log.jobs.start('clean-copy', out, () => running.turn!.copy(inputs))
@@ -321,7 +325,8 @@ export class LogCompaction {
       if (outcome.state === 'full' && running.group !== undefined) {
         // Space may have returned since the copy failed, so the next round never needs more than any copy would.
         const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
-        this.#fullAtBytes = Math.min(enoughBytes, await this.#files.freeBytes())
+        const freeBytes = Math.min(enoughBytes, await this.#files.freeBytes())
+        this.#full = { freeBytes, cleanTo: running.round.cleanTo }
       }
       if (outcome.state !== 'done') return outcome
       // The log may have been reset meanwhile, and the new one is not clean.
@@ -332,7 +337,7 @@ export class LogCompaction {
       await this.#files.saveCleaned(
         end >= cleanEnd ? { cleanEnd: end, purgeFrom, tombstones } : { purgeFrom: Math.min(purgeFrom, end) }
       )
-      this.#fullAtBytes = -1
+      this.#full = undefined
       return outcome
     })
   }

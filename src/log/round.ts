@@ -43,7 +43,7 @@ export type RoundOutcome =
   } |
   /** The owner stopped the round, or the log was reset. */
   { readonly state: 'stopped' } |
-  /** The disk lacks space for a copy. Further rounds end in the same way, and at once, until more is free. */
+  /** The disk lacks space for a copy. Further rounds end so at once, until more is free or `cleanTo` rises. */
   { readonly state: 'full' } |
   /** No further round starts while the damaged segment is in the log. */
   { readonly state: 'damaged', readonly damage: LogDamage } |

@@ -194,6 +194,13 @@ t.test('segments merge and keep their age; with retention only those without rec
   }
 })
 
+t.test('segments with records merge if retention has no limit', async t => {
+  const config = { retentionMs: -1, retentionBytes: -1 }
+  const { host } = await logOf(['a', 'b', 'c'].map(key => [put(key, 'x')]), { config })
+  await compact(host, { expires: true })
+  t.same(host.log.segments.map(({ base }) => base), [0, 3])
+})
+
 t.test('an unchanged segment is not written, and the unchanged start of another is copied', async t => {
   const large = (key: string): Uint8Array => put(key, key.repeat(700_000))
   const { host, disk } = await logOf([[put('z', 'x')], ['a', 'b', 'c', 'd', 'e', 'd'].map(large)])
@@ -286,6 +293,17 @@ t.test('a round leaves a full disk alone, and goes on without merging when more 
   t.match(await compact(host), { state: 'done' })
   t.same(host.log.segments.map(({ base }) => base), [0, 5, 7])
   t.same(await offsets(host, disk), [1, 2, 3, 4, 5, 6])
+})
+
+t.test('a round tries a full disk again once newer records may have made its copy smaller', async t => {
+  const keys = ['a', 'a', 'b', 'c', 'd']
+  const { host, disk } = await logOf([keys.map(key => put(key, 'x'.repeat(3 << 20)))])
+  disk.capacity = disk.usedBytes + (68 << 20)
+  t.same(await compact(host), { state: 'full' })
+  for (const key of keys) host.append(put(key, null))
+  await closeSegment(host)
+  t.match(await compact(host), { state: 'done' })
+  t.same(await offsets(host, disk), [6, 7, 8, 9])
 })
 
 t.test('a disk that was full only for a moment does not stop later rounds', async t => {
