@@ -18,12 +18,14 @@ const responsesWanted = 10
 const pauseMs = 50
 /** Sooner, a second signal is taken for the first one once more. */
 const signalApartMs = 600
+const longLinger = new URL('long-linger.ts', import.meta.url).href
 
 const folder = await temporaryFolder(t)
 const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),
   folder,
-  flags: ['--threads', '2', '--log-flush', 'os']
+  flags: ['--threads', '2', '--log-flush', 'os'],
+  each: () => ({ env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${longLinger}` } })
 })
 t.teardown(async () => await cluster.close())
 const admin = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })

@@ -223,10 +223,13 @@ t.test('an old broker does not come back, and the others go on', async t => {
   const node = cluster.nodes[index]!
   await cluster.stop(index)
   isNext.delete(index)
+  const advice = release === undefined
+    ? 'and is never lowered: start a newer version'
+    : 'for good: start a program of a newer version'
   await t.rejects(
     cluster.start(index),
     new RegExp(
-      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, and is never lowered: start a newer version on this data_dir`
+      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, ${advice} on this data_dir`
     )
   )
   const { exited } = node.process!
