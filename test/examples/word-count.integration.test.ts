@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { openBroker } from '../broker/kit.ts'
 import { connect } from '../client/consumer-kit.ts'
+import { createCompacted } from '../client/table/kit.ts'
 import { recordsIn } from '../client/transaction-kit.ts'
 import { until } from '../until.ts'
 import { withSources } from './sources.ts'
@@ -33,6 +34,7 @@ const broker = await openBroker(t)
 const client = connect(t, broker)
 const admin = client.admin()
 await admin.createTopic({ name: 'lines', partitions: 4 })
+await createCompacted(client, 'word-counts', 4, { 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' })
 
 function start (name: string, crash?: 'before' | 'after' | 'abort'): ChildProcess {
   const child = spawn(process.execPath, [...crash ? ['--import', './crash.mjs'] : [], 'word-count.mjs', name], {
@@ -76,6 +78,10 @@ t.test('the counts are exact', async t => {
   leaving.kill('SIGTERM')
   t.strictSame(await once(leaving, 'exit'), [0, null], 'an instance stops cleanly, and the other takes over')
   await progress(1)
+  await until(
+    async () => (await recordsIn(broker.address, 'word-counts', 'read-uncommitted'))[0]!.offset > 0,
+    'the next instance loads compacted counts'
+  )
   steady.kill('SIGKILL')
   await once(steady, 'exit')
   start('one')
@@ -90,9 +96,4 @@ t.test('the counts are exact', async t => {
     return Iterator.from(counts.values()).reduce((sum, count) => sum + count, 0) >= total
   }, 'all words are counted')
   t.strictSame(Object.fromEntries(counts), expected)
-  const [all, committed] = [
-    await recordsIn(broker.address, 'word-counts', 'read-uncommitted'),
-    await recordsIn(broker.address, 'word-counts')
-  ]
-  t.ok(all.length > committed.length, 'some counts were aborted')
 })

@@ -100,7 +100,7 @@ for (const compression of ['none', 'zstd'] as const) {
     const printed = async (...flags: string[]): Promise<string> =>
       (await runHere(t, ['consume', '--broker', broker.address, '--topic', topic, ...flags])).stdout
     t.equal(await printed(), `${kept}\nnew\nnew\n\nin a transaction\n`, 'ringmq consume')
-    t.match(JSON.parse((await printed('--last', '2', '--json')).split('\n')[0]!), { offset: tombstone, value: null })
+    t.match(JSON.parse((await printed('--from', '-2', '--json')).split('\n')[0]!), { offset: tombstone, value: null })
   })
 }
 
