@@ -5,7 +5,6 @@ import { RingMQ } from 'ringmq'
 
 const name = process.argv[2] ?? 'one'
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => client.close({ timeout: '25s' }))
 
 const topics = { lines: {}, words: {}, 'word-counts': { 'cleanup.policy': 'compact' } }
 for (const [topic, config] of Object.entries(topics)) {
@@ -33,4 +32,5 @@ const counting = counter.run(async (words, tx, { signal }) => {
   }
 })
 
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => client.close({ timeout: '25s' }))
 await Promise.all([splitting, counting])

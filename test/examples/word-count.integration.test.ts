@@ -57,35 +57,40 @@ const feeding = (async () => {
   }
 })()
 
-const counters = async (): Promise<number> => (await admin.getGroupInfo('count'))?.members?.length ?? 0
+const counters = async (): Promise<string[]> => (await admin.getGroupInfo('count'))?.members?.map(({ id }) => id) ?? []
 const counted = async (): Promise<number> =>
   (await admin.getGroupInfo('count'))?.offsets.reduce((sum, { offset }) => sum + offset, 0) ?? 0
 
-async function progress (members: number): Promise<void> {
-  await until(async () => await counters() === members, `${members} instances count`)
+async function progress (): Promise<void> {
   const before = await counted()
   await until(async () => await counted() > before + 30, 'counting continues')
 }
 
+/** A killed instance stays a member until its successor joins, so only a new member id shows that the latter runs. */
+async function running (name: string, crash?: 'abort'): Promise<ChildProcess> {
+  const known = await counters()
+  const child = start(name, crash)
+  await until(async () => (await counters()).some(id => !known.includes(id)), `${name} has joined`)
+  await progress()
+  return child
+}
+
 t.test('the counts are exact', async t => {
-  const steady = start('one', 'abort')
-  await progress(1)
+  const steady = await running('one', 'abort')
   for (const moment of ['before', 'after'] as const) {
     t.strictSame(await once(start('two', moment), 'exit'), [null, 'SIGKILL'], `killed ${moment} a commit`)
   }
-  const leaving = start('two')
-  await progress(2)
+  const leaving = await running('two')
   leaving.kill('SIGTERM')
   t.strictSame(await once(leaving, 'exit'), [0, null], 'an instance stops cleanly, and the other takes over')
-  await progress(1)
+  await progress()
   await until(
     async () => (await recordsIn(broker.address, 'word-counts', 'read-uncommitted'))[0]!.offset > 0,
     'the next instance loads compacted counts'
   )
   steady.kill('SIGKILL')
   await once(steady, 'exit')
-  start('one')
-  await progress(1)
+  await running('one')
 
   enough.abort()
   await feeding

@@ -69,7 +69,7 @@ for (const compression of ['none', 'zstd'] as const) {
     const [old, kept] = ['old'.repeat(100), 'kept'.repeat(100)]
     // The first and last messages of the first batch are superseded, and so is the whole of the next ones.
     await send('abcd', kept)
-    for (const _ of numbers(10)) await send('ad', old)
+    for (let i = 0; i < 10; i++) await send('ad', old)
     await send('ad', 'new')
     const tombstone = await send('c', null)
     await (await writeUndecided(client, topic, 'e'))('commit')
