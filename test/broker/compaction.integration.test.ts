@@ -1,12 +1,17 @@
 /** A broker compacts a topic, as its clients and its metrics page see it. */
+import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
+import type { Broker } from '../../src/index.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { until } from '../until.ts'
+import { Brokers } from './brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
 import { append, createTopic, offsetAt, readAll } from './requests.ts'
 
 t.setTimeout(600_000)
+
+const eager = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' }
 
 /** Writes five values for each of three keys, deletes the first key, and adds a fourth. */
 async function write (client: RawClient, timestamp: number): Promise<void> {
@@ -18,6 +23,13 @@ async function write (client: RawClient, timestamp: number): Promise<void> {
 
 const offsetsOf = async (client: RawClient): Promise<number[]> =>
   (await readAll(client, 'table')).map(({ offset }) => offset)
+
+async function metricOf ({ address }: Broker, name: string): Promise<number> {
+  // A page costs far more than the pause between two tries of `until`.
+  await setTimeout(200)
+  const page = await (await fetch(`http://${address}/metrics`)).text()
+  return Number(new RegExp(`^ringmq_compaction_${name} (.*)$`, 'm').exec(page)![1])
+}
 
 t.test('with default settings, old values go after a week and tombstones a day later', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
@@ -44,16 +56,9 @@ t.test('a broker compacts its files, reports that, and serves them after a resta
   const options = { dataDir: await temporaryFolder(t), threads: 1 }
   const broker = await openBroker(t, options)
   const client = await openClient(t, broker)
-  await createTopic(client, 'table', 1, {
-    'cleanup.policy': 'compact',
-    'segment.ms': '1000',
-    'min.cleanable.dirty.ratio': '0'
-  })
+  await createTopic(client, 'table', 1, eager)
   await write(client, Date.now())
-  const metric = async (name: string): Promise<number> => {
-    const page = await (await fetch(`http://${broker.address}/metrics`)).text()
-    return Number(new RegExp(`^ringmq_compaction_${name} (.*)$`, 'm').exec(page)![1])
-  }
+  const metric = async (name: string): Promise<number> => await metricOf(broker, name)
   await until(async () => await metric('tombstones') === 1 && await metric('dirty_ratio') === 0, 'compaction')
   t.ok(await metric('rounds_total') >= 1 && await metric('removed_bytes_total') > 0)
   t.ok(Math.abs(await metric('last_round_timestamp_seconds') - Date.now() / 1000) < 60)
@@ -62,4 +67,23 @@ t.test('a broker compacts its files, reports that, and serves them after a resta
   const again = await openClient(t, await openBroker(t, options))
   await until(async () => (await offsetAt(again, 'table', -1)).errorCode === 0, 'a leader')
   t.same(await offsetsOf(again), [13, 14, 15, 16])
+})
+
+t.test('in a cluster every replica compacts, including one that was away', async t => {
+  const brokers = await Brokers.three(t, { defaultReplicationFactor: 3 })
+  await createTopic(await openClient(t, brokers.running.get(0)!), 'table', 1, eager)
+  await brokers.stop(2)
+  const clients = await Promise.all(brokers.running.values().map(async broker => await openClient(t, broker)))
+  const records = buildBatch({ records: [{ key: 'k', value: 'v' }, { key: 'k', value: null }], timestamp: Date.now() })
+  await until(async () => {
+    const results = await Promise.all(clients.map(async client => await append(client, 'table', 0, records)))
+    return results.some(({ errorCode }) => errorCode === 0)
+  }, 'an append')
+  const haveCompacted = async (): Promise<boolean> => {
+    const held = await Promise.all(brokers.running.values().map(async broker => await metricOf(broker, 'tombstones')))
+    return held.every(count => count === 1)
+  }
+  await t.resolves(until(haveCompacted))
+  await brokers.start(2)
+  await t.resolves(until(haveCompacted))
 })
