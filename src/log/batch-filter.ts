@@ -5,7 +5,8 @@
  * |---|---|
  * | data | loses superseded records and purged tombstones, and its transaction flag |
  * | aborted data, data below the log start, pending `put` and `relocated` | removed |
- * | marker, compaction entry | removed when it is purged |
+ * | compaction entry | removed, because the committed entry that asked for the round supersedes it |
+ * | marker | removed when it is purged |
  * | any other, and all from the end of the map on | unchanged |
  *
  * A batch that a remembered producer needs is replaced by a `repeated` batch instead of being removed.
@@ -71,17 +72,16 @@ export class BatchFilter {
 
   #restOfControl (batch: Uint8Array): Uint8Array | undefined {
     const offset = baseOffsetOf(batch, 0)
-    const { markersBelow, purgeBelow } = this.#request
+    const { markersBelow } = this.#request
     switch (controlTypeOf(batch, 0)) {
       case ControlType.gap:
+      case ControlType.compaction:
         return undefined
       case ControlType.put:
       case ControlType.relocated:
         return this.#standIn(batch)
       case ControlType.repeated:
         return this.#isNeeded(batch) ? batch : undefined
-      case ControlType.compaction:
-        return offset < purgeBelow ? undefined : batch
       case ControlType.abort:
       case ControlType.commit:
         if (this.#isNeeded(batch)) return batch

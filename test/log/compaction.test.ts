@@ -104,7 +104,7 @@ t.test('rounds on random logs leave what a plain model leaves', async t => {
         const term = leaderEpochOf(bytes, 0)
         if (validateStoredBatch(bytes, 0, bytes.length) !== BatchFault.none) return true
         if (host.log.termAt(base as Offset) !== term || host.log.termAt(next - 1 as Offset) !== term) return true
-        if (controlTypeOf(bytes, 0) === ControlType.compaction) return base < purged
+        if (controlTypeOf(bytes, 0) === ControlType.compaction) return base < cleanTo
         if (isControl(bytes, 0)) return false
         const was = original.get(base)!
         const newestMs = Math.max(...rowsOf([batches[index]!]).map(({ timestamp }) => timestamp))

@@ -2,9 +2,12 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
+import { ControlType } from '../../../src/record/control-types.ts'
+import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { isTransactional, stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { compacted, CompactedCluster, gapsOf, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
+import type { Replying } from './replicated-kit.ts'
 
 t.setTimeout(600_000)
 
@@ -26,6 +29,22 @@ t.test('every replica keeps the newest record of each key, and an idle partition
     tombstones: 0,
     awaitsMember: false
   })
+  await cluster.end()
+})
+
+t.test('compaction entries do not accumulate in a topic that has nothing to purge', async t => {
+  const cluster = new CompactedCluster()
+  for (let value = 1; value <= 6; value++) {
+    await cluster.put(`a=${value}`)
+    await cluster.run(4000)
+  }
+  await cluster.hold(['a=6'])
+  const entriesOf = (node: Replying): number =>
+    node.batches().filter(({ bytes }) => hiddenTypeOf(bytes, 0) === ControlType.compaction).length
+  t.same(cluster.live.map(entriesOf), [1, 1, 1])
+  const added = cluster.grow(4, 1)
+  await cluster.lead(added)
+  t.same(added.state.compactions.last, cluster.at(1).state.compactions.last, 'the newest entry is enough for a copy')
   await cluster.end()
 })
 
