@@ -91,6 +91,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   '@node-rs/crc32': ['src/base/encoding/crc32c.ts'],
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
+  re2js: ['src/base/text/pattern.ts'],
   valibot: ['src/base/config/setting.ts'],
   yaml: ['src/base/config/config-file.ts'],
   commander: ['src/cli/'],

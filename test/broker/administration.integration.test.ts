@@ -137,7 +137,8 @@ t.test('the ACL APIs respond that security is disabled', async t => {
 t.test('ListTransactions filters by a pattern, and serves others while it matches', async t => {
   const broker = await openBroker(t)
   const [client, other] = [await openClient(t, broker), await openClient(t, broker)]
-  for (const transactionalId of ['app-1', 'app-2', 'my-app-1', 'a'.repeat(200)]) {
+  const long = Array.from({ length: 20 }, (_, index) => `${'a'.repeat(300)}${index}`)
+  for (const transactionalId of ['app-1', 'app-2', 'my-app-1', ...long]) {
     await until(async () => {
       await client.call(apis.findCoordinator, 3, { key: transactionalId, keyType: 1 })
       const request = { transactionalId, transactionTimeoutMs: 60_000 }
@@ -150,9 +151,9 @@ t.test('ListTransactions filters by a pattern, and serves others while it matche
     return errorCode === NONE ? transactions.map(({ transactionalId }) => transactionalId).sort() : errorCode
   }
   t.same(await list('app-\\d'), ['app-1', 'app-2'])
-  for (const all of [null, '']) t.match(await list(all), { length: 4 })
+  for (const all of [null, '']) t.match(await list(all), { length: 23 })
   t.equal(await list('app-('), ErrorCode.INVALID_REGULAR_EXPRESSION)
-  const slow = list('((a*)*){700}b')
+  const slow = list('((a*)*){100}b')
   t.same(await Promise.race([slow, list('my.*', other)]), ['my-app-1'])
   t.same(await slow, [])
 })

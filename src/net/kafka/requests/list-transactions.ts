@@ -1,8 +1,7 @@
 /** ListTransactions. A broker lists only the transactions that it coordinates, and clients ask every broker. */
 import type { TransactionsListed } from '../../../actors/transactions/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { Pattern } from '../../../base/pattern/pattern.ts'
-import { PatternError } from '../../../base/pattern/syntax.ts'
+import { Pattern } from '../../../base/text/pattern.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { listTransactions } from '../../../protocol/apis/list-transactions.ts'
 import type { Exchange } from '../session.ts'
@@ -27,11 +26,8 @@ export function handleListTransactions (
 ): boolean {
   const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
   const source = request.transactionalIdPattern ?? ''
-  let pattern: Pattern | undefined
-  try {
-    pattern = source === '' ? undefined : new Pattern(source)
-  } catch (error) {
-    if (!(error instanceof PatternError)) throw error
+  const pattern = source === '' ? undefined : Pattern.compile(source)
+  if (source !== '' && pattern === undefined) {
     exchange.respond(invalidPattern)
     return true
   }

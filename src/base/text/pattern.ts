@@ -1,0 +1,49 @@
+/**
+ * Matches the regular expressions of clients. JavaScript's own engine backtracks and cannot be interrupted, so a
+ * pattern such as `(a+)+b` would block a thread for years. RE2, which Kafka uses too, takes at most one step for each
+ * instruction of the compiled pattern and each character of the text. This is the only module that uses re2js.
+ */
+import type * as Re2 from 're2js'
+import { loadPackage } from '../load-package.ts'
+
+/** This bounds the time to compile, in which counted repeats can multiply the size of a pattern by up to 1,000. */
+const lengthMax = 200
+const instructionsMax = 1000
+const stepsPerSlice = 200_000
+
+export class Pattern {
+  readonly #compiled: Re2.RE2JS
+
+  private constructor (compiled: Re2.RE2JS) {
+    this.#compiled = compiled
+  }
+
+  /** Returns undefined if the pattern is invalid or too large. */
+  static compile (source: string): Pattern | undefined {
+    if (source.length > lengthMax) return undefined
+    const { RE2JS, RE2JSException } = loadPackage<typeof Re2>('re2js')
+    try {
+      const compiled = RE2JS.compile(source)
+      return compiled.programSize() > instructionsMax ? undefined : new Pattern(compiled)
+    } catch (error) {
+      if (error instanceof RE2JSException) return undefined
+      throw error
+    }
+  }
+
+  /** Returns the items whose whole text matches. It yields between two items after each slice of work. */
+  *filter<Item> (items: Iterable<Item>, textOf: (item: Item) => string): Generator<void, Item[]> {
+    const matching: Item[] = []
+    let steps = 0
+    for (const item of items) {
+      if (steps >= stepsPerSlice) {
+        steps = 0
+        yield
+      }
+      const text = textOf(item)
+      if (this.#compiled.matcher(text).matches()) matching.push(item)
+      steps += this.#compiled.programSize() * text.length
+    }
+    return matching
+  }
+}
