@@ -76,7 +76,7 @@ t.test('groups, their members and offsets outlive the broker', async t => {
   t.same((await client2.call(listGroups, 4, {})).groups.map(({ groupId }) => groupId), [...ids, 'live'].toSorted())
 })
 
-t.test('clients can list the offsets of the groups topic, but neither read nor write it', async t => {
+t.test('clients see the topic that they live in empty, and cannot write it', async t => {
   const broker = await openBroker(t)
   const client = await openClient(t, broker)
   t.equal(await coordinatorOf(client, 'g'), 0)
@@ -103,10 +103,22 @@ t.test('clients can list the offsets of the groups topic, but neither read nor w
       { topic: 'orders' }
     ])
   )
-  for (const partition of [0, 1, 16]) {
-    t.match(fetched.get(`${topic}/${partition}`), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
-  }
-  t.equal(recordsIn(fetched.get('orders/0')!.records).length, 1, 'the other topics of the fetch are served')
+  const empty = { highWatermark: 0, logStartOffset: 0, records: { length: 0 } }
+  t.match(fetched.get(`${topic}/0`), { errorCode: 0, ...empty })
+  t.match(fetched.get(`${topic}/1`), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, records: { length: 0 } })
+  t.match(fetched.get(`${topic}/16`), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
+  t.equal(recordsIn(fetched.get('orders/0')!.records).length, 1)
+  const waiting = fetchFrom(client, [{ topic }, { topic: 'orders', offset: 1 }], { maxWaitMs: 300_000 })
+  await append(await openClient(t, broker), 'orders', 0, batchOf(['y']))
+  t.equal(
+    recordsIn(partitionsOf(await waiting).get('orders/0')!.records).length,
+    1,
+    'a fetch that waits goes by the other topics'
+  )
+  t.match(partitionsOf(await fetchFrom(client, [{ topic }], { maxWaitMs: 10 })).get(`${topic}/0`), {
+    errorCode: 0,
+    ...empty
+  }, 'or by its time')
 
   t.match(await append(client, topic, 0, batchOf(['x'])), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
   const deleted = await client.call(deleteRecords, 2, {

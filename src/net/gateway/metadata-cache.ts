@@ -115,8 +115,8 @@ export function openPartition (topic: TopicImage | undefined, index: number): Pa
 }
 
 /**
- * Whether the partition's offsets must be reported as those of an empty log. Clients cannot fetch from internal topics,
- * but programs that list the offsets of all topics must not fail on them.
+ * Whether the partition must look empty to clients. The records of internal topics are not messages, but programs that
+ * iterate over all topics must not fail on them.
  */
 export function seemsEmpty (topic: TopicImage | undefined, index: number): boolean {
   return topic !== undefined && isInternal(topic) && topic.partitions[index] !== undefined

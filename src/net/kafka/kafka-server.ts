@@ -19,6 +19,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { Connection } from '../connection.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
+import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import type { FetchReader } from './fetch-reader.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
@@ -44,6 +45,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   recordRequests = 0
 
   readonly #http: HttpPort
+  readonly #warnings: RateLimitedLogger
   readonly #frame = new Reader()
   #fetchSessionNext = 1
   #closing = false
@@ -56,6 +58,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.metrics = parts.metrics
     this.connections = new ClientConnections(options, parts, this)
     this.#http = parts.http
+    this.#warnings = new RateLimitedLogger(parts.logger)
   }
 
   /** Closes the topic's files, because open files would keep the disk space of its partitions allocated. */
@@ -168,6 +171,18 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   countError (errorCode: number): void {
     this.metrics.add(metrics.errors, 1, errorIndex(errorClass(errorCode)))
+  }
+
+  noteInternalFetch (session: Session, topic: string): void {
+    if (session.hasFetchedInternal) return
+    session.hasFetchedInternal = true
+    this.#warnings.warn(
+      topic,
+      this.gateway.now,
+      { topic, remote: session.connection.remote, clientId: session.clientId },
+      "a client fetches an internal topic and gets no records, because they do not have Kafka's format; " +
+        'use OffsetFetch to read the offsets of groups'
+    )
   }
 }
 

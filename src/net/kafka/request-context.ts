@@ -8,7 +8,7 @@ import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import type { FetchReader } from './fetch-reader.ts'
-import type { Exchange } from './session.ts'
+import type { Exchange, Session } from './session.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 
 export interface BrokerIdentity {
@@ -59,4 +59,6 @@ export interface RequestContext {
   countLatency(histogram: Metric, exchange: Exchange): void
   /** Counts an error in a response. */
   countError(errorCode: number): void
+  /** Logs why a client gets no records from an internal topic, because a fetch response has no room for a reason. */
+  noteInternalFetch(session: Session, topic: string): void
 }

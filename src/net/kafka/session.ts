@@ -22,6 +22,8 @@ const fetchesMax = 2
  * connections.
  */
 const softwareWithoutTags = 'platformatic-kafka'
+/** Kafka's Java client has `exclude.internal.topics`, which is on by default. */
+const softwareSkippingInternal = 'apache-kafka-java'
 
 /** The server that handles the requests of all sessions of a thread. */
 export interface SessionHost {
@@ -48,6 +50,9 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
   takesHints = false
+  /** Whether the client's patterns leave out internal topics, so that it fetches one only on purpose. */
+  patternsSkipInternal = false
+  hasFetchedInternal = false
   /**
    * Set if the client connected to this thread's own address. It is then redirected for partitions on other threads.
    */
@@ -69,6 +74,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** @param software  the client software name from ApiVersions, or '' if there is none */
   introduce (software: string): void {
     this.takesHints = software !== '' && software !== softwareWithoutTags
+    this.patternsSkipInternal = software === softwareSkippingInternal
   }
 
   handleFrame (_connection: Connection, bytes: Uint8Array, start: number, end: number): boolean {

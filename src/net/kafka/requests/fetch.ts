@@ -19,7 +19,7 @@ import type { ActorId, NodeId, TopicId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { fetch } from '../../../protocol/apis/fetch.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
-import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
+import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
 import type { Exchange, Work } from '../session.ts'
 import { FetchSession, fetchTargets, sessionPartitionsMax, type FetchTarget } from '../fetch-session.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -43,7 +43,7 @@ const planDeadlineMs = 30_000
 
 interface Part {
   readonly target: FetchTarget
-  /** {@link noActor} if the partition is unknown, internal or not on this broker. */
+  /** {@link noActor} if the partition is unknown, not on this broker, or internal and therefore always empty. */
   readonly actor: ActorId
   readonly topicId: TopicId | undefined
   errorCode: number
@@ -156,9 +156,15 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   #part (target: FetchTarget): Part {
     const image = this.#context.metadata.find(target.topic, target.topicId)
     const partition = openPartition(image, target.index)
+    const { session } = this.#exchange
+    const isInternal = partition === undefined && seemsEmpty(image, target.index)
+    if (isInternal) this.#context.noteInternalFetch(session, image!.name)
+    // An error would stop a consumer whose pattern merely happens to match an internal topic.
+    const isEmpty = isInternal && !session.patternsSkipInternal
     let errorCode: ErrorCode = ErrorCode.NONE
-    if (partition === undefined) errorCode = noPartition(image, target.topic === '')
-    else if (partition.actor === noActor || this.#exchange.session.thread?.isHere(partition.actor) === false) {
+    if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
+    else if (partition === undefined) errorCode = noPartition(image, target.topic === '')
+    else if (partition.actor === noActor || session.thread?.isHere(partition.actor) === false) {
       errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     return {
@@ -166,9 +172,9 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       actor: partition?.actor ?? noActor,
       topicId: image?.id,
       errorCode,
-      highWatermark: -1,
-      lastStableOffset: -1,
-      logStartOffset: -1,
+      highWatermark: isEmpty ? 0 : -1,
+      lastStableOffset: isEmpty ? 0 : -1,
+      logStartOffset: isEmpty ? 0 : -1,
       plan: null,
       diverging: null,
       readReplica: noNode,
@@ -190,6 +196,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   #ask (i: number, beyond: number, deadlineMs: number): void {
     const part = this.#parts[i]!
+    if (part.actor === noActor) return
     this.#open++
     part.waiting = true
     part.beyond = beyond
