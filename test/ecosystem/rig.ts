@@ -19,7 +19,6 @@ export interface Size {
 /** Only what hangs takes this long, even on a busy machine. */
 export const waitMsMax = 240_000
 const pollMs = 200
-const frequentChecks = new URL('../cluster/frequent-checks.ts', import.meta.url).href
 
 export class Rig {
   readonly size: Size
@@ -44,8 +43,7 @@ export class Rig {
     const cluster = await Cluster.start({
       network: await openNetwork('plain', 3),
       folder,
-      flags: ['--threads', '1', '--default-replication-factor', '3'],
-      each: () => ({ env: { NODE_OPTIONS: `--import=${frequentChecks}` } })
+      flags: ['--threads', '1', '--default-replication-factor', '3']
     })
     const rig = new Rig(size, folder, cluster)
     let result: T
