@@ -1,7 +1,9 @@
 /**
  * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with
- * each Kafka client, how librdkafka finds topics, and all that a beanstalkd client can do.
+ * each Kafka client, how librdkafka finds topics, all that a beanstalkd client can do, and a short round of each
+ * trial of Kafka's ecosystem.
  */
+import { runTrials, trials } from '../ecosystem/trials.ts'
 import { clients } from './clients.ts'
 import { jackd } from './jobs/clients.ts'
 import { runJobSuite } from './jobs/suite.ts'
@@ -11,4 +13,5 @@ import { runSuite } from './suite.ts'
 const results = new Results()
 await runSuite({ broker: undefined, clients, checks: ['quick', 'discovery'], fileBytes: 0 }, results)
 await runJobSuite({ server: undefined, clients: [jackd], checks: ['jobs'] }, results)
+await runTrials(Object.keys(trials), { kills: 2, workers: 1, seed: 1 }, results)
 results.finish()

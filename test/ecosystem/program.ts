@@ -1,7 +1,7 @@
 /** A program under test, through all its processes. It fails the trial if it exits by itself. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { adopt } from '../../bench/process-stats.ts'
 import { type Rig, waitMsMax } from './rig.ts'
@@ -10,30 +10,38 @@ export class Program {
   readonly #rig: Rig
   readonly #name: string
   readonly #command: readonly string[]
+  readonly #logFile: string
   #child: ChildProcess | undefined
+  /** The size of the log when the newest process started. */
+  #logStart = 0
 
   /** Starts the program in the rig's folder, where its output is appended to NAME.log. */
   constructor (rig: Rig, name: string, command: readonly string[]) {
     this.#rig = rig
     this.#name = name
     this.#command = command
+    this.#logFile = join(rig.folder, `${name}.log`)
     rig.atEnd(async () => await this.stop('SIGKILL'))
     this.start()
   }
 
   start (): void {
     const [command, ...args] = this.#command
-    const logFile = join(this.#rig.folder, `${this.#name}.log`)
-    const log = openSync(logFile, 'a')
+    const log = openSync(this.#logFile, 'a')
+    this.#logStart = fstatSync(log).size
     const child = this.#child = adopt(spawn(command!, args, { cwd: this.#rig.folder, stdio: ['ignore', log, log] }))
     closeSync(log)
     child.once('error', error => this.#rig.fail(error))
     child.once('close', (code, signal) => {
       if (this.#child !== child) return
       this.#child = undefined
-      const tail = readFileSync(logFile, 'utf8').slice(-2000)
-      this.#rig.fail(new Error(`${this.#name} exited with ${code ?? signal}: ${tail}`))
+      this.#rig.fail(new Error(`${this.#name} exited with ${code ?? signal}: ${this.output.slice(-2000)}`))
     })
+  }
+
+  /** What the newest process has printed. */
+  get output (): string {
+    return readFileSync(this.#logFile).toString('utf8', this.#logStart)
   }
 
   /** Sends the signal and waits for the exit. A program that ignores it is killed, and fails the trial. */

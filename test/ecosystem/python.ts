@@ -14,11 +14,21 @@ import { WordCounts } from './word-counts.ts'
 const source = join(import.meta.dirname, 'python')
 const words = Array.from({ length: 20 }, (_, index) => `word-${index}`)
 
-export const quix = async (rig: Rig): Promise<string> => await recovers(rig, 'quix', 'changelog__quix--words--default')
-export const faust = async (rig: Rig): Promise<string> => await recovers(rig, 'faust', 'faust-counts-changelog')
+interface Processor {
+  /** The name of the program and of its consumer group. */
+  readonly name: string
+  readonly changelogName: string
+  /** What it prints when it can take input. Faust can drop or repeat input that arrives while it starts. */
+  readonly readyText: string
+}
 
-/** @param name  the name of the program and of its consumer group */
-async function recovers (rig: Rig, name: string, changelogName: string): Promise<string> {
+export const quix = async (rig: Rig): Promise<string> =>
+  await recovers(rig, { name: 'quix', changelogName: 'changelog__quix--words--default', readyText: 'Waiting for' })
+
+export const faust = async (rig: Rig): Promise<string> =>
+  await recovers(rig, { name: 'faust', changelogName: 'faust-counts-changelog', readyText: 'Worker ready' })
+
+async function recovers (rig: Rig, { name, changelogName, readyText }: Processor): Promise<string> {
   const { client, cluster } = rig
   const python = await pythonEnvironment('ecosystem-python', join(source, 'requirements.txt'))
   for (const name of ['words', 'word-counts']) await client.admin().createTopic({ name, partitions: 1 })
@@ -29,6 +39,7 @@ async function recovers (rig: Rig, name: string, changelogName: string): Promise
 
   // Both programs process at least once, so their counts are exact only if they stop after a commit.
   const countAndStop = async (): Promise<void> => {
+    await rig.eventually(() => assert.ok(program.output.includes(readyText), `${name} is not ready`))
     const batch = words.flatMap((word, index) => Array<string>(index + 1).fill(word))
     counts.expect(batch)
     const sent = await client.producer().sendBatch(batch.map(word => ({ topic: 'words', key: word, value: word })))

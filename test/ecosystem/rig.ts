@@ -16,6 +16,14 @@ export interface Size {
   readonly seed: number
 }
 
+interface Kills {
+  readonly kills?: number
+  /** Kills the program and starts it again. */
+  readonly restart: () => Promise<void>
+  /** Waits until the program has done new work. */
+  readonly progress: () => Promise<void>
+}
+
 /** Only what hangs takes this long, even on a busy machine. */
 export const waitMsMax = 240_000
 const pollMs = 200
@@ -43,7 +51,8 @@ export class Rig {
     const cluster = await Cluster.start({
       network: await openNetwork('plain', 3),
       folder,
-      flags: ['--threads', '1', '--default-replication-factor', '3']
+      // The slower Raft clock keeps a busy machine from causing elections all the time.
+      flags: ['--threads', '1', '--default-replication-factor', '3', '--raft-rtt-millisecond', '100']
     })
     const rig = new Rig(size, folder, cluster)
     let result: T
@@ -109,26 +118,18 @@ export class Rig {
     })
   }
 
-  /** Kills a random broker, waits for `meanwhile`, and starts the broker again. */
-  async killBroker (meanwhile: () => Promise<void>): Promise<void> {
-    const index = this.below(this.cluster.nodes.length)
-    await this.cluster.kill(index)
-    await meanwhile()
-    await this.cluster.start(index)
-    await this.cluster.isWhole(waitMsMax)
-  }
-
-  /** Kills a broker and restarts the program in turn. After each fault the program must make progress. */
-  async killInTurn (
-    { kills = this.size.kills, restart, progress }: {
-      kills?: number
-      restart: () => Promise<void>
-      progress: () => Promise<void>
-    }
-  ): Promise<void> {
-    for (let kill = 0; kill < kills; kill++) {
-      if (kill % 2 === 0) await this.killBroker(progress)
-      else await restart()
+  /**
+   * Kills a random broker and the program in turn, and requires progress after each kill. The broker returns while the
+   * program restarts, so the program may restore its state from replicas that are still catching up.
+   */
+  async killInTurn ({ kills = this.size.kills, restart, progress }: Kills): Promise<void> {
+    for (let left = kills; left > 0; left -= 2) {
+      const broker = this.below(this.cluster.nodes.length)
+      await this.cluster.kill(broker)
+      await progress()
+      if (left > 1) await restart()
+      await this.cluster.start(broker)
+      await this.cluster.isWhole(waitMsMax)
       await progress()
     }
   }

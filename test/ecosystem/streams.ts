@@ -50,6 +50,7 @@ export async function streams (rig: Rig): Promise<string> {
       'state.dir': state,
       // A static member takes over from its killed predecessor without waiting for the session to expire.
       'group.instance.id': 'only',
+      'commit.interval.ms': 500,
       // Without a cache, every word is written to the changelog and to the output.
       'statestore.cache.max.bytes': 0
     }
