@@ -25,10 +25,11 @@ export function requestFrame<A extends AnyApi> (
   api: A,
   version: number,
   request: RequestToWrite<A>,
-  correlationId = 0
+  correlationId = 0,
+  clientId = 'raw'
 ): Buffer {
   const writer = new Writer()
-  writeRequest(writer, api, version, { correlationId, clientId: 'raw' }, request)
+  writeRequest(writer, api, version, { correlationId, clientId }, request)
   return Buffer.concat(writer.finish())
 }
 
@@ -36,6 +37,7 @@ export class RawClient {
   readonly socket: Socket
   /** Resolves when the connection is gone, whoever ended it. */
   readonly closed: Promise<void>
+  clientId = 'raw'
   #isClosed = false
   #pending: Pending[] = []
   #correlationNext = 1
@@ -97,13 +99,13 @@ export class RawClient {
         settle(value)
       }
       this.#pending.push({ correlationId, api, version, resolve: settled(resolve), reject: settled(reject) })
-      this.socket.write(requestFrame(api, version, request, correlationId))
+      this.socket.write(requestFrame(api, version, request, correlationId, this.clientId))
     })
   }
 
   /** Sends a request that gets no answer, or whose answer nobody reads. */
   send<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): void {
-    this.socket.write(requestFrame(api, version, request, this.#correlationNext++))
+    this.socket.write(requestFrame(api, version, request, this.#correlationNext++, this.clientId))
   }
 
   close (): void {

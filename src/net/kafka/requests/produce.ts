@@ -17,6 +17,7 @@ import type { RequestContext } from '../request-context.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { undeliverableCode } from './undeliverable.ts'
+import { endsStreams } from './streams-errors.ts'
 
 type Request = RequestOf<typeof produce>
 type Response = ResponseOf<typeof produce>
@@ -39,7 +40,9 @@ const prepared: HeaderUse = { delays: false, prepares: true }
 const joiningVersion = 12
 
 /** Maps a transaction error to one that a client of this version knows. */
-function errorFor (version: number, errorCode: number): number {
+function errorFor (exchange: Exchange, errorCode: number): number {
+  const { version } = exchange
+  if (endsStreams(exchange, errorCode)) return ErrorCode.INVALID_PRODUCER_EPOCH
   if (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < 11) return ErrorCode.INVALID_TXN_STATE
   return errorCode === ErrorCode.CONCURRENT_TRANSACTIONS && version < joiningVersion
     ? ErrorCode.NOT_ENOUGH_REPLICAS
@@ -233,7 +236,7 @@ class ProduceRequest implements Requester {
     const result = this.#results[part]!
     if (reply.kind === 'appended') {
       const appended = reply as Appended
-      result.errorCode = errorFor(this.#exchange.version, appended.errorCode)
+      result.errorCode = errorFor(this.#exchange, appended.errorCode)
       result.baseOffset = appended.baseOffset
       result.logAppendTimeMs = appended.logAppendTimeMs
       result.logStartOffset = appended.logStartOffset

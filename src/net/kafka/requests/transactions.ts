@@ -29,6 +29,7 @@ import type { RequestContext } from '../request-context.ts'
 import { controllerDeadlineMs } from './ask-controller.ts'
 import { askOne, callForClient } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
+import { endsStreams } from './streams-errors.ts'
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
@@ -47,11 +48,12 @@ const newErrors = {
   endTxn: { fenced: 2, abortable: 4 }
 } as const
 
-function errorFor ({ api, version }: Exchange, errorCode: number): number {
+function errorFor (exchange: Exchange, errorCode: number): number {
+  const { api, version } = exchange
   const { fenced, abortable } = newErrors[api.name as keyof typeof newErrors]
   // Kafka tells older clients whose transaction timed out that they are fenced. Kafka Streams recovers from that, but
   // not from INVALID_TXN_STATE.
-  const isFenced = errorCode === ErrorCode.PRODUCER_FENCED ||
+  const isFenced = errorCode === ErrorCode.PRODUCER_FENCED || endsStreams(exchange, errorCode) ||
     (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
   if (!isFenced) return errorCode
   return version < fenced ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.PRODUCER_FENCED

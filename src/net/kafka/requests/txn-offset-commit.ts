@@ -8,6 +8,7 @@ import type { RequestContext } from '../request-context.ts'
 import { askGroup, groupDeadlineMs } from './ask-groups.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
+import { endsStreams } from './streams-errors.ts'
 
 /** From this version on, the request itself adds the group's partition to the transaction. */
 const firstThatAdds = 5
@@ -31,7 +32,7 @@ export function handleTxnOffsetCommit (
   const { version } = exchange
   const offsets = offsetsToCommit(request.topics, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, context)
   const respond = (codeOf: (part: number) => number): Response =>
-    offsets.respond(part => errorFor(version, codeOf(part)))
+    offsets.respond(part => errorFor(exchange, codeOf(part)))
   const problem = problemOf(request, context)
   if (problem !== ErrorCode.NONE) {
     exchange.respond(respond(() => problem))
@@ -75,7 +76,9 @@ function problemOf (
 }
 
 /** Maps the coordinator's error code to one that the client's version knows. */
-function errorFor (version: number, errorCode: number): number {
+function errorFor (exchange: Exchange, errorCode: number): number {
+  const { version } = exchange
+  if (endsStreams(exchange, errorCode)) return ErrorCode.INVALID_PRODUCER_EPOCH
   switch (errorCode) {
     case ErrorCode.PRODUCER_FENCED:
       return ErrorCode.INVALID_PRODUCER_EPOCH

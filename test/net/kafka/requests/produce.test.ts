@@ -60,5 +60,12 @@ for (const featureLevel of [transactionsTopic.level - 1, transactionsTopic.level
     )
     errorCode = CONCURRENT_TRANSACTIONS
     t.same([await append(11, 'a'), await append(12, 'a')], [NOT_ENOUGH_REPLICAS, CONCURRENT_TRANSACTIONS])
+    errorCode = TRANSACTION_ABORTABLE
+    client.clientId = 'app-StreamThread-1-producer'
+    t.same(
+      [await append(10, 'a'), await append(13, 'a')],
+      Array(2).fill(ErrorCode.INVALID_PRODUCER_EPOCH),
+      'Kafka Streams recovers only if it is fenced'
+    )
   })
 }

@@ -219,6 +219,8 @@ t.test('older versions get errors that they know', async t => {
   t.strictSame((await codes(5, 1, 1, 1)).slice(1), Array(3).fill(INVALID_PRODUCER_EPOCH), 'its time is over')
   t.strictSame((await codes(5, 4, 3, 3)).slice(1), Array(3).fill(PRODUCER_FENCED))
   t.strictSame((await codes(5, 5, 4, 4)).slice(1), Array(3).fill(TRANSACTION_ABORTABLE))
+  client.clientId = 'app-StreamThread-12-producer'
+  t.strictSame((await codes(5, 5, 4, 5)).slice(1), Array(3).fill(PRODUCER_FENCED), 'Kafka Streams is fenced')
 })
 
 t.test("an identity is whole, and another producer's means that somebody took over", async t => {

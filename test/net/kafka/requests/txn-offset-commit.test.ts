@@ -118,6 +118,8 @@ t.test('older versions get errors that their clients survive', async t => {
     versions.map(version => version < 5 ? UNKNOWN_TOPIC_OR_PARTITION : CONCURRENT_TRANSACTIONS)
   )
   t.strictSame(await all(ErrorCode.ILLEGAL_GENERATION), versions.map(() => ErrorCode.ILLEGAL_GENERATION))
+  client.clientId = 'app-StreamThread-1-0_3-producer'
+  t.strictSame(await all(TRANSACTION_ABORTABLE), versions.map(() => INVALID_PRODUCER_EPOCH), 'Kafka Streams is fenced')
 })
 
 t.test('requests that no coordinator is asked about', async t => {
