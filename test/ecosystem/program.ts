@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { adopt } from '../../bench/process-stats.ts'
 import { type Rig, waitMsMax } from './rig.ts'
 
@@ -56,6 +57,13 @@ export class Program {
     child.kill(signal)
     await once(child, 'close')
     clearTimeout(late)
+  }
+
+  /** Freezes the process, as a long pause of its machine would. */
+  async freeze (durationMs: number): Promise<void> {
+    this.#child?.kill('SIGSTOP')
+    await sleep(durationMs)
+    this.#child?.kill('SIGCONT')
   }
 
   async restart (signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {

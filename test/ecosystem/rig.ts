@@ -52,7 +52,7 @@ export class Rig {
       network: await openNetwork('plain', 3),
       folder,
       // The slower Raft clock keeps a busy machine from causing elections all the time.
-      flags: ['--threads', '1', '--default-replication-factor', '3', '--raft-rtt-millisecond', '100']
+      flags: ['--threads=1', '--jobs-port=0', '--default-replication-factor=3', '--raft-rtt-millisecond=200']
     })
     const rig = new Rig(size, folder, cluster)
     let result: T

@@ -18,6 +18,8 @@ const commonWords = 50
 const linesPerRareWord = 5
 /** The state folder is wiped at the first restart, and then at every third. */
 const restartsPerWipe = 3
+/** The application must survive the timeout of its transaction, which is 10 s. */
+const frozenMs = 15_000
 
 export async function streams (rig: Rig): Promise<string> {
   const { client, folder, size: { kills } } = rig
@@ -73,6 +75,8 @@ export async function streams (rig: Rig): Promise<string> {
     purgePoints.add(await changelog.purgeProgress())
   }
   await progress()
+  await application.freeze(frozenMs)
+  await progress()
   await rig.killInTurn({ restart, progress })
   const purges = purgePoints.size - 1
   assert.ok(purges >= Math.floor(kills / 4), `markers were purged only ${purges} times during ${kills} kills`)
@@ -83,6 +87,6 @@ export async function streams (rig: Rig): Promise<string> {
   await restart(true)
   for (let partition = 0; partition < partitions; partition++) await send(counts.words, partition)
   await counts.areExact()
-  return `exact counts of ${counts.total} words, ${counts.words.length} distinct, after ${kills} kills and ` +
+  return `exact counts of ${counts.total} words, ${counts.words.length} distinct, after a freeze, ${kills} kills and ` +
     `${wipes} wipes; purging was seen ${purges} times between kills, and every replica ended clean`
 }
