@@ -105,6 +105,8 @@ async function startMirrorMaker (rig: Rig, name: string, kafkaAddress: string, m
       'kafka.bootstrap.servers': kafkaAddress,
       'ringmq.bootstrap.servers': rig.brokers,
       'plugin.discovery': 'service_load',
+      // MirrorMaker tries again to create a topic only at this interval.
+      'refresh.topics.interval.seconds': 5,
       ...Object.fromEntries(worker) as Properties,
       ...more
     }
