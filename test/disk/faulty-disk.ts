@@ -128,15 +128,21 @@ export class FaultyDisk implements Disk {
     return new FaultyDisk(this.#options, this)
   }
 
-  /** The machine loses power: as {@link kill}, but of what was not synced, anything may be missing. */
-  crash (): FaultyDisk {
-    assert(this.#random !== undefined, 'only a disk with chance can crash')
+  /**
+   * The machine loses power: as {@link kill}, but of what was not synced, anything may be missing.
+   * @param reordersNames  whether a later change of a name may survive without an earlier one
+   */
+  crash (reordersNames = false): FaultyDisk {
+    const random = this.#random
+    assert(random !== undefined, 'only a disk with chance can crash')
     this.kill()
-    const kept = Math.floor(this.#random.next() * (this.#nameChanges.length + 1))
-    for (const change of this.#nameChanges.slice(0, kept)) applyName(this.#durableNames, change)
+    const kept = reordersNames
+      ? this.#nameChanges.filter(() => random.next() < 0.5)
+      : this.#nameChanges.slice(0, Math.floor(random.next() * (this.#nameChanges.length + 1)))
+    for (const change of kept) applyName(this.#durableNames, change)
     this.#nameChanges = []
     const durable = this.#durableNames.entries()
-    for (const file of new Set(durable.map(([, file]) => file))) file.crash(this.#random)
+    for (const file of new Set(durable.map(([, file]) => file))) file.crash(random)
     for (const [path] of this.#names.entries()) this.#names.delete(path)
     for (const [path, file] of durable) this.#names.set(path, file)
     return new FaultyDisk(this.#options, this)

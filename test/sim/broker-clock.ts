@@ -5,7 +5,7 @@ import type { Clock } from '../../src/base/clock.ts'
 import type { World } from './world.ts'
 
 /** What the wall clock shows when the world begins: a round number, some time in 2023. */
-const beginningMs = 1_700_000_000_000
+export const beginningMs = 1_700_000_000_000
 
 /** What was due by the date that it showed before it was put back may be on its way for so long. */
 const putBackMs = 30_000

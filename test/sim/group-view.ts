@@ -26,6 +26,8 @@ export interface Entry {
   readonly marker?: Marker | undefined
   /** All of it, if it is about pending messages. */
   readonly hidden?: Uint8Array | undefined
+  /** All of it, in a run with compaction. A leader's batch may lack its offset and term. */
+  readonly batch?: Uint8Array | undefined
 }
 
 /** What changes when a replica moves. */
@@ -44,8 +46,10 @@ export class ReplicaView implements Moving {
   readonly log: Log
   /** The run of the broker that has opened the log. */
   incarnation: Incarnation | undefined
-  /** In the order of the log. */
+  /** In the order of the log. A batch that compaction has changed or removed appears as it was first written. */
   readonly entries: Entry[] = []
+  /** The batches that the log really holds. */
+  readonly stored: Entry[] = []
   role = 'follower'
   term = 0
   highWatermark = 0
@@ -62,7 +66,7 @@ export class ReplicaView implements Moving {
    */
   cutFrom = Infinity
 
-  /** Somebody has removed its files. */
+  /** Its files were removed, or it has decided to discard them. */
   isGone = false
 
   constructor (group: GroupView, broker: number, log: Log) {
@@ -83,8 +87,11 @@ export class ReplicaView implements Moving {
 
   truncateTo (end: number): void {
     // The log began anew: it holds nothing that it held before.
-    if (this.log.firstOffset >= Math.min(end, this.logEnd)) this.entries.length = 0
-    while (this.entries.length > 0 && this.entries.at(-1)!.end > end) this.entries.pop()
+    const isAnew = this.log.firstOffset >= Math.min(end, this.logEnd)
+    for (const entries of [this.entries, this.stored]) {
+      if (isAnew) entries.length = 0
+      while (entries.length > 0 && entries.at(-1)!.end > end) entries.pop()
+    }
   }
 
   /** The entry that holds `offset`; undefined: none here does. */
@@ -104,6 +111,7 @@ export class ReplicaView implements Moving {
     this.highWatermark = highWatermark
     this.durableEnd = log.durableEndOffset
     this.truncateTo(log.logEndOffset)
+    this.group.start = Math.max(this.group.start, log.logStartOffset)
     this.speaks = true
   }
 }
@@ -120,6 +128,11 @@ export class GroupView {
   readonly committed: Entry[] = []
   /** In which term each of them was: that of the leader who did. */
   readonly committedIn: number[] = []
+  /** The highest offsets in any compaction entry so far, committed or not. */
+  cleanTo = 0
+  purgeTo = 0
+  /** The highest log start of any replica so far. */
+  start = 0
 
   constructor (name: string) {
     this.name = name

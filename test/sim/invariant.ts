@@ -2,6 +2,7 @@
 import type { HardState } from '../../src/disk/hard-state-store.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/system-options.ts'
+import type { TableRead } from './compaction-view.ts'
 import type { IsSound } from './invariants/leader-stays.ts'
 import type {
   DelayedResponse,
@@ -135,6 +136,20 @@ export interface Invariant {
   /** Its producer was told, or knows. `fate` is what it was before. */
   transactionDecided?(transaction: Transaction, isCommit: boolean): void
   lastStableOffsetSeen?(seen: LastStableOffsetSeen): void
+
+  // ---- compaction
+
+  /** A replica holds a batch that compaction has made from these committed ones, here or on another replica. */
+  rewritten?(group: GroupView, replica: ReplicaView, stored: Entry, originals: readonly Entry[]): void
+  /**
+   * A replica has replaced segments by their compacted copy.
+   * @param purged     the markers that the copy lacks
+   * @param snapshots  the offsets of the snapshots on its disk
+   */
+  swapped?(group: GroupView, replica: ReplicaView, purged: readonly Entry[], snapshots: readonly number[]): void
+  /** A replica gives up its log, because the leader's is of another edition. */
+  copyRestarted?(group: GroupView, replica: ReplicaView): void
+  tableRead?(group: GroupView, read: TableRead): void
 
   // ---- ordered messages
 

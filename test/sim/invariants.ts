@@ -6,6 +6,7 @@ import { BodyThere } from './invariants/body-there.ts'
 import { RelocationEnds } from './invariants/relocation-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
 import { CommittedNeverLost } from './invariants/committed-never-lost.ts'
+import { CopyEnds } from './invariants/copy-ends.ts'
 import { DeliveredInOrder } from './invariants/delivered-in-order.ts'
 import { DeliveriesWait } from './invariants/deliveries-wait.ts'
 import { DeliveredOnce } from './invariants/delivered-once.ts'
@@ -32,8 +33,10 @@ import { ProducersAgree } from './invariants/producers-agree.ts'
 import { ReadsBelowHighWatermarkStable } from './invariants/reads-below-high-watermark-stable.ts'
 import { ResetsAreCommitted } from './invariants/resets-are-committed.ts'
 import { SameRows } from './invariants/same-rows.ts'
+import { SameTable } from './invariants/same-table.ts'
 import { SameTransactions } from './invariants/same-transactions.ts'
 import { SavedRows } from './invariants/saved-rows.ts'
+import { SequencesKept } from './invariants/sequences-kept.ts'
 import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
 import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
@@ -43,7 +46,9 @@ import { StoppedForReason } from './invariants/stopped-for-reason.ts'
 import { StoredOnce } from './invariants/stored-once.ts'
 import { TermsAgree } from './invariants/terms-agree.ts'
 import { TimeoutKept } from './invariants/timeout-kept.ts'
+import { TombstoneSeen } from './invariants/tombstone-seen.ts'
 import { TruthfulResponse } from './invariants/truthful-response.ts'
+import { VotersKeepTheirLogs } from './invariants/voters-keep-their-logs.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 
@@ -94,6 +99,11 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SnapshotsKeepUp(violate, promises),
     new SpaceBounded(violate, promises),
     new SlotsStay(violate),
+    new SameTable(violate),
+    new TombstoneSeen(violate),
+    new SequencesKept(violate, promises),
+    new VotersKeepTheirLogs(violate),
+    new CopyEnds(violate),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]
 }

@@ -2,6 +2,7 @@
 import type { Battlefield, FaultKind } from './faults/fault-kind.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
+import { compactionFaults } from './faults/compaction-faults.ts'
 import { machineFaults } from './faults/machine-faults.ts'
 import { networkFaults } from './faults/network-faults.ts'
 
@@ -11,7 +12,7 @@ export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFau
 
 /** @throws Error  there is no fault of that name */
 export function faultKindOf (name: string): FaultKind {
-  const kind = faultKinds.find(kind => kind.name === name)
+  const kind = [...faultKinds, ...compactionFaults].find(kind => kind.name === name)
   if (kind === undefined) throw new Error(`there is no fault ${name}`)
   return kind
 }

@@ -4,7 +4,9 @@ import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-t
 import { featureRange } from '../../src/base/versions.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
+import { paceCompaction } from './compaction-pace.ts'
 import { pacePending } from './pending-pace.ts'
+import type { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
 import { paceTransactions } from './transaction-pace.ts'
 import { adjust, undoAll } from './undo.ts'
@@ -13,7 +15,7 @@ import type { World } from './world.ts'
 export const retentionCheckMs = 3000
 
 /** @returns a function that restores the product's values */
-export function pace (world: World, shape: Shape): () => void {
+export function pace (world: World, brokers: readonly SimBroker[], shape: Shape): () => void {
   return undoAll(
     adjust(featureRange, { max: shape.level }),
     adjust(livenessPace, { beatMs: shape.pingMs }),
@@ -22,6 +24,7 @@ export function pace (world: World, shape: Shape): () => void {
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
     adjust(retentionPace, { checkMs: retentionCheckMs }),
     pacePending(world, shape),
-    paceTransactions(shape.transactions)
+    paceTransactions(shape.transactions),
+    paceCompaction(world, brokers, shape.compaction)
   )
 }

@@ -1,8 +1,9 @@
 /** What is said of a seed when it is over. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { inspect } from 'node:util'
 import type { SeedResult } from './run-seed.ts'
-import type { Outcome } from './simulation.ts'
+import type { CompactionCounts, Outcome } from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
@@ -22,9 +23,14 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
     `${faultCount} faults (${[...faults].map(([name, count]) => `${count} ${name}`).join(', ')})`,
     `${elections} elections`,
     ...generations === 0 ? [] : [`${generations} places in generations of groups`],
+    ...outcome.compaction[0] === 0 ? [] : [compactionLine(outcome.compaction)],
     `digest ${digest}`,
     `${Math.round(tookMs)} ms`
   ].join('  ')
+}
+
+export function compactionLine ([rounds, swaps, purges, restarts]: CompactionCounts): string {
+  return `${rounds} rounds, ${swaps} swaps, ${purges} purges, ${restarts} edition restarts`
 }
 
 export function shapeLine (shape: Shape): string {
@@ -48,8 +54,10 @@ export function shapeLine (shape: Shape): string {
     `${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
     `${producers.length} producers, ${consumers} consumers, ${
       groups === undefined ? 'no groups' : `${groups.groups} groups of ${groups.members}`
-    }, ${delaysOf(shape)}${
-      transactionsOf(shape)
+    }, ${delaysOf(shape)}${transactionsOf(shape)}${
+      shape.compaction === undefined
+        ? ''
+        : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

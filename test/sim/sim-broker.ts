@@ -63,6 +63,8 @@ export interface SimBrokerOptions {
   /** Numbers of the brokers that found the cluster; none: it is alone. */
   readonly founders: readonly number[]
   readonly config: Partial<BrokerConfig>
+  /** Settings below the values that the product accepts. */
+  readonly lowered?: Partial<BrokerConfig>
   /** What an operation of a sound disk takes. */
   readonly diskMs: number
   /** All brokers of the world have the same date, as long as no fault changes it. */
@@ -77,6 +79,8 @@ export class SimBroker {
   readonly number: number
   readonly clock: BrokerClock
   readonly faults: DiskFaults
+  /** The number of faults that delay its cleaner, and the share of a compacted log at which its copies stall. */
+  readonly compactionFaults = { lateCleaners: 0, copyShareMax: Infinity }
   disk: FaultyDisk
   incarnation: Incarnation | undefined
   accept: ((handle: unknown, remote: string) => void) | undefined
@@ -90,12 +94,12 @@ export class SimBroker {
   #incarnations = 0
   #boots = 1
 
-  constructor ({ number, world, clients, peers, founders, config, diskMs, hasDate }: SimBrokerOptions) {
+  constructor ({ number, world, clients, peers, founders, config, lowered, diskMs, hasDate }: SimBrokerOptions) {
     this.number = number
     this.#world = world
     this.#clients = clients
     this.#peers = peers
-    this.#config = brokerConfig({
+    const accepted = brokerConfig({
       ...config,
       nodeId: `b${number}`,
       dataDir,
@@ -103,6 +107,7 @@ export class SimBroker {
       bindPort: clientPort,
       ...founders.length === 0 ? {} : { raftAddr: raftAddress(number), discoveryEndpoints: founders.map(raftAddress) }
     })
+    this.#config = { ...accepted, ...lowered }
     this.#random = world.random(`broker-${number}`)
     const startMs = 1000 + Math.floor(this.#random.next() * 1e6)
     this.clock = new BrokerClock(world, startMs, hasDate)

@@ -23,3 +23,11 @@ t.test('the same seed gives the same run, and another seed another one', async t
   t.equal((await runSeed(seeds[0]!)).outcome?.digest, digests[0])
   t.equal(new Set(digests).size, seeds.length)
 })
+
+t.test('a seed with compaction runs rounds, and the same ones each time', async t => {
+  const run = async () => await runSeed(seeds[0]!, { compaction: true })
+  const result = await run()
+  t.equal(problemOf(result), undefined)
+  t.ok(result.outcome!.compaction[0] > 0)
+  t.equal((await run()).outcome?.digest, result.outcome?.digest)
+})

@@ -11,6 +11,7 @@ import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
 import { skewMsOf } from './broker-clock.ts'
 import { Admin, type TopicWish } from './clients/admin.ts'
+import { Compacted, compactedTopic, compactionSettings } from './clients/compacted.ts'
 import { Consumer } from './clients/consumer.ts'
 import { Delays } from './clients/delays.ts'
 import { Groups } from './clients/groups.ts'
@@ -24,7 +25,11 @@ import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
 import { Transactions } from './clients/transactions.ts'
 import { ClientNetwork } from './client-network.ts'
+import { copyMessageBytes } from './compaction-pace.ts'
+import { awaitRest } from './compaction-rest.ts'
+import { compactedShapeOf, playPrelude } from './compaction-shape.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
+import type { GroupView } from './group-view.ts'
 import { IdleWeek } from './idle-week.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
@@ -38,6 +43,9 @@ import type { Trace } from './trace.ts'
 import { Watch } from './watch.ts'
 import { World } from './world.ts'
 
+/** How often replicas completed a round, swapped segments, purged in a swap, and started a copy over. */
+export type CompactionCounts = readonly [rounds: number, swaps: number, purges: number, restarts: number]
+
 export interface Outcome {
   readonly seed: number
   readonly brokers: number
@@ -48,6 +56,7 @@ export interface Outcome {
   /** That members of consumer groups were let into. */
   readonly generations: number
   readonly records: number
+  readonly compaction: CompactionCounts
   readonly events: number
   readonly digest: string
 }
@@ -58,6 +67,8 @@ export interface SimulationOptions {
   readonly mutation?: Mutation | undefined
   /** Replaces the cluster and the faults that the seed would draw. */
   readonly scenario?: Scenario | undefined
+  /** Whether the seed's clients use a compacted topic instead of the features that it would draw. */
+  readonly compaction?: boolean | undefined
 }
 
 /**
@@ -94,17 +105,18 @@ export class Simulation {
   readonly #scenario: Scenario | undefined
   #offsets = 0
 
-  constructor (seed: number, { trace, mutation, scenario }: SimulationOptions = {}) {
+  constructor (seed: number, { trace, mutation, scenario, compaction }: SimulationOptions = {}) {
     this.#mutation = mutation
     const world = this.world = new World(seed, trace)
-    const shape = this.shape = scenario === undefined ? shapeOf(world) : shapeOfScenario(scenario)
+    const draw = compaction === true ? compactedShapeOf : shapeOf
+    const shape = this.shape = scenario === undefined ? draw(world) : shapeOfScenario(scenario)
     this.#scenario = scenario
     this.#nemesis = new Nemesis(world)
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions) !== undefined
+    const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
       world,
@@ -112,6 +124,7 @@ export class Simulation {
       peers,
       founders,
       config: shape.config,
+      lowered: shape.compaction === undefined ? {} : { performanceMaxBatchBytes: copyMessageBytes },
       diskMs: shape.diskMs,
       hasDate
     }))
@@ -129,7 +142,7 @@ export class Simulation {
   /** @throws Violation */
   run (): Outcome {
     const takeOut = this.#mutation?.inject()
-    const restorePace = pace(this.world, this.shape)
+    const restorePace = pace(this.world, this.brokers, this.shape)
     this.#watch.begin()
     try {
       return this.#run()
@@ -149,7 +162,8 @@ export class Simulation {
     world.run(beginMs, () => parts.every(({ ready }) => ready()))
     if (!parts.every(({ ready }) => ready())) world.violate('Liveness', `no topic after ${beginMs} ms without faults`)
     for (const { start } of parts) start()
-    this.#haveFaults()
+    const compacted = parts[0]!.compactedGroup()
+    this.#haveFaults(compacted)
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
@@ -192,6 +206,7 @@ export class Simulation {
         world.violate('Liveness', `${name}: what is there cannot be read ${endMs} ms after the last write`)
       }
     }
+    if (compacted !== undefined) awaitRest(world, brokers, compacted, shape.compaction!)
     this.#watch.finish()
     for (const { transactions } of parts) transactions?.finish()
     const report = check(this.#ledger.history, { finished: true })
@@ -200,6 +215,7 @@ export class Simulation {
     const { client } = parts[0]!
     if (shape.ages) new IdleWeek({ world, shape, brokers, watch: this.#watch, client, delaysTopic }).pass()
     const { ok, failed, unknown } = this.#ledger.counts
+    const total = (note: string): number => brokers.reduce((sum, { number }) => sum + world.noted(note, number), 0)
     return {
       seed: world.seed,
       brokers: brokers.length,
@@ -209,15 +225,17 @@ export class Simulation {
       elections: this.#watch.elections,
       generations: parts.reduce((sum, { groups }) => sum + (groups?.generations ?? 0), 0),
       records: report.records,
+      compaction: [total('round-done'), total('swapped'), total('purged'), total('copy-restarted')],
       events: world.events,
       digest: world.digest.hex
     }
   }
 
-  #haveFaults (): void {
+  #haveFaults (compacted: GroupView | undefined): void {
     const { world, shape, brokers } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
     const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
+    if (compacted !== undefined && this.#scenario === undefined) playPrelude(field, this.#nemesis, compacted, shape)
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({ ...field, kinds, count, withinMs, faultMsMax, lossesMax })
@@ -295,7 +313,8 @@ export class Simulation {
           pauseMs: pauseMs * share,
           changes
         })]
-    const operators = [...operator('all', shape.changePauseMs), ...operator('settings', shape.settingsPauseMs)]
+    const changePauseMs = shape.compaction === undefined ? shape.changePauseMs : Infinity
+    const operators = [...operator('all', changePauseMs), ...operator('settings', shape.settingsPauseMs)]
     if (groups !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
       const replicas = Math.min(internalReplicas, members.length)
       operators.push(new Operator({
@@ -420,6 +439,38 @@ export class Simulation {
         })
       )
     }
+    const compactedAdmin = client('admin-compacted', compactedTopic)
+    const compactedGroup = (): GroupView | undefined => this.#watch.groupIn(`${compactedAdmin.topicId}-0`)
+    const compacted = shape.compaction === undefined
+      ? undefined
+      : new Compacted({
+        ...this.#ledgerOptions,
+        shape: shape.compaction,
+        brokers: members,
+        client: role => client(role, compactedTopic),
+        recordsMax: shape.recordsMax,
+        valueBytesMax: shape.valueBytesMax,
+        onRead: read => this.#watch.tell(one => one.tableRead?.(compactedGroup()!, read)),
+        tell: what => this.#watch.tell(what)
+      })
+    if (shape.compaction !== undefined) {
+      const wish = { partitions: 1, replicas: shape.replicas, configs: compactionSettings(shape.compaction) }
+      const learnId = (): void => {
+        if (compactedAdmin.topicId === '') compactedAdmin.refresh(learnId)
+      }
+      whenRaised(() => new Admin(compactedAdmin, ledger).createTopic(wish, learnId))
+    }
+    if (compacted !== undefined && shape.changePauseMs !== Infinity) {
+      operators.push(new Operator({
+        client: client('operator-compacted', compactedTopic),
+        ledger,
+        partitions: [0],
+        replicasMin: Math.max(movedTo, 2),
+        replicasMax: 3,
+        pauseMs: shape.changePauseMs,
+        changes: 'places'
+      }))
+    }
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`),
       ledger,
@@ -452,7 +503,10 @@ export class Simulation {
     return {
       name,
       client,
-      ready: () => created === 1 + Number(delays !== undefined) + Number(transactions !== undefined),
+      ready: () =>
+        created === 1 + Number(delays !== undefined) + Number(transactions !== undefined) &&
+        (compacted === undefined || compactedGroup() !== undefined),
+      compactedGroup,
       groups,
       transactions,
       start: () => {
@@ -461,6 +515,7 @@ export class Simulation {
         delays?.start()
         transactions?.start()
         jobs?.start()
+        compacted?.start()
       },
       probe: () => {
         groups?.calm()
@@ -469,19 +524,22 @@ export class Simulation {
         delays?.probe()
         transactions?.calm()
         jobs?.probe()
+        compacted?.probe()
       },
       takesWrites: () =>
-        probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false,
+        probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false &&
+        compacted?.takesWrites !== false,
       stop: () => {
         for (const one of [...producers, ...consumers, ...pruners, ...slotClients]) one.stop()
         groups?.stop()
         delays?.stop()
         transactions?.stop()
         jobs?.stop()
+        compacted?.stop()
       },
       idle: () =>
         producers.every(producer => producer.inFlight === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
-        transactions?.areIdle !== false,
+        transactions?.areIdle !== false && compacted?.isIdle !== false,
       readAll: () => {
         last = new LastReader({ client: client('last'), ledger, keys, onBatch })
         last.start()
@@ -490,10 +548,12 @@ export class Simulation {
         delays?.readAll()
         transactions?.readAll()
         jobs?.finish()
+        compacted?.readAll()
       },
       allRead: () =>
         last?.done === true && pruners.every(({ done }) => done) && groups?.areRead !== false &&
-        delays?.isRead !== false && jobs?.areDone !== false && transactions?.areRead !== false
+        delays?.isRead !== false && jobs?.areDone !== false && transactions?.areRead !== false &&
+        compacted?.isRead !== false
     }
   }
 }
@@ -509,6 +569,7 @@ const topicsOfSubjects: Readonly<Record<Subject, string>> = {
   pruned: prunedTopic,
   delays: delaysTopic,
   transfers: transfersTopic,
+  compacted: compactedTopic,
   groups: groupsTopic.name,
   jobs: jobsTopic.name,
   transactions: transactionsTopic.name
@@ -535,6 +596,8 @@ interface Part {
   readonly groups: Groups | undefined
   readonly transactions: Transactions | undefined
   ready(): boolean
+  /** Undefined if no topic is compacted. */
+  compactedGroup(): GroupView | undefined
   start(): void
   probe(): void
   takesWrites(): boolean

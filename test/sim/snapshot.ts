@@ -1,6 +1,7 @@
 /**
  * Reads what a replica's snapshot says: see src/replica/replica-state.ts and src/actors/partition/partition-state.ts.
  */
+import { PartitionState } from '../../src/actors/partition/partition-state.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
 
@@ -20,7 +21,15 @@ export function configurationsIn (snapshot: Uint8Array): readonly ConfigurationE
 /** What the owner of the replica has kept, its form first; none: it has none. */
 export function ownerIn (snapshot: Uint8Array): readonly unknown[] {
   const owner = decode<GroupSnapshot>(snapshot)[2]
-  return owner.length === 0 ? [] : decode<readonly unknown[]>(owner)
+  const fields = owner.length === 0 ? [] : decode<readonly unknown[]>(owner)
+  return fields[0] === 'partition-4' ? decode(fields.at(-1) as Uint8Array) : fields
+}
+
+/** Returns the state that a partition would restore. */
+export function partitionStateIn (snapshot: Uint8Array): PartitionState {
+  const state = new PartitionState()
+  state.restore(decode<GroupSnapshot>(snapshot)[2])
+  return state
 }
 
 /** Where the newest batches of a partition's producers stand; none: it is another kind of group. */

@@ -2,12 +2,13 @@
  * Runs seed after seed until time is up, and notes what came of each in a file named by the state of the replicated
  * code: a run that was stopped goes on where it was, and several add up.
  *
- * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]`
+ * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED] [--compaction]`
  *
- * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes.
+ * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. With `--compaction`
+ * every seed has a compacted topic, and the file is `<state>-compaction.txt`.
  *
  * ```
- *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds
+ *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds  rounds  swaps  purges  restarts
  * ```
  */
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -15,7 +16,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
-import { failureLines, replicatedState } from './report.ts'
+import { compactionLine, failureLines, replicatedState } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { Violation } from './world.ts'
 
@@ -26,11 +27,14 @@ const { values } = parseArgs({
     workers: { type: 'string', default: '1' },
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
+    compaction: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
     from: { type: 'string' },
     step: { type: 'string', default: '1' }
   }
 })
+const { compaction } = values
+const flags = compaction ? ['--compaction'] : []
 const reportEvery = 100
 const minutesDefault = 10
 
@@ -44,13 +48,12 @@ async function work (from: number, step: number): Promise<void> {
   // Without its parent nobody reads what it says.
   process.on('disconnect', () => stop.abort())
   for (let seed = from; !stop.signal.aborted; seed += step) {
-    const { outcome, error, tookMs } = await runSeed(seed)
+    const { outcome, error, tookMs } = await runSeed(seed, { compaction })
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
-    console.log(
-      [seed, what, outcome?.digest ?? '-', ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs)].join('  ')
-    )
-    if (error !== undefined) console.error(failureLines(seed, error).join('\n'))
+    const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
+    console.log([seed, what, outcome?.digest ?? '-', ...counts].join('  '))
+    if (error !== undefined) console.error(failureLines(seed, error, compaction ? ' --compaction' : '').join('\n'))
   }
   // The channel to the parent would keep this process.
   if (process.connected) process.disconnect?.()
@@ -58,10 +61,9 @@ async function work (from: number, step: number): Promise<void> {
 
 async function soak (): Promise<void> {
   mkdirSync(values.out, { recursive: true })
-  const path = join(values.out, `${replicatedState()}.txt`)
-  const before = existsSync(path)
-    ? readFileSync(path, 'utf8').split('\n').filter(line => line !== '').map(line => line.split(/\s+/))
-    : []
+  const state = replicatedState()
+  const path = join(values.out, `${state}${compaction ? '-compaction' : ''}.txt`)
+  const before = rowsIn(path)
   const count = positive('workers')!
   const seedsMax = positive('seeds') ?? Infinity
   const minutes = positive('minutes') ?? (seedsMax === Infinity ? minutesDefault : undefined)
@@ -93,9 +95,16 @@ async function soak (): Promise<void> {
   await Promise.all(workers.map(({ ended }) => ended))
   console.log(summary(seeds, failures, performance.now() - started))
   const all = before.filter(([, what]) => what !== 'ok').length + failures
-  console.log(`${before.length + seeds} seeds of state ${replicatedState()} in all, ${all} with a violation`)
+  console.log(`${before.length + seeds} seeds of state ${state} in all, ${all} with a violation`)
+  const total = (column: number): number => rowsIn(path).reduce((sum, row) => sum + Number(row[column] ?? 0), 0)
+  if (compaction) console.log(compactionLine([total(6), total(7), total(8), total(9)]))
   if (isWorkerLost) console.error('A worker ended before the soak did.')
   if (failures > 0 || isWorkerLost) process.exitCode = 1
+}
+
+function rowsIn (path: string): string[][] {
+  const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : []
+  return lines.filter(line => line !== '').map(line => line.split(/\s+/))
 }
 
 function positive (name: 'minutes' | 'seeds' | 'workers'): number | undefined {
@@ -115,7 +124,8 @@ function startWorker (
     '--from',
     String(from),
     '--step',
-    String(step)
+    String(step),
+    ...flags
   ], { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
   createInterface({ input: child.stdout! }).on('line', onLine)
   return { child, ended: new Promise(resolve => child.once('close', () => resolve())) }

@@ -4,6 +4,7 @@ import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/bas
 import { pendingLevel } from '../../src/base/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
+import type { CompactionShape } from './compaction-shape.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { Weather } from './peer-network.ts'
 import type { World } from './world.ts'
@@ -146,6 +147,8 @@ export interface Shape extends Schedule {
   readonly jobs: JobsShape | undefined
   /** Undefined: there are no transactions. */
   readonly transactions: TransactionsShape | undefined
+  /** Left out if no topic is compacted. */
+  readonly compaction?: CompactionShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

@@ -3,35 +3,23 @@
  * changes, tells the invariants, and takes the wrapping off again. Costs nothing where nothing changes, and the product
  * nothing at all.
  */
+import { basename, dirname } from 'node:path'
 import type { Offset } from '../../src/base/domain/ids.ts'
+import { Editions } from '../../src/replica/editions.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/log/log.ts'
-import { segmentPath } from '../../src/log/segment.ts'
-import {
-  baseOffsetOf,
-  baseSequenceOf,
-  batchBytesOf,
-  batchPrefixBytes,
-  crcOf,
-  isControl,
-  isTransactional,
-  leaderEpochOf,
-  lastOffsetDeltaOf,
-  producerEpochOf,
-  producerIdOf,
-  validateStoredBatch
-} from '../../src/record/record-batch.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
-import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
+import { offsetOfName, type Segment, segmentPath } from '../../src/log/segment.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { skewMsOf } from './broker-clock.ts'
 import type { OnBatch } from './clients/fetched.ts'
 import type { OnAcknowledged, Place } from './clients/ledger.ts'
-import { GroupView, ReplicaView, type Entry } from './group-view.ts'
+import { compactedTimeoutMs } from './clients/compacted.ts'
+import { compactionOf, originalsOf, recordsOf } from './compaction-view.ts'
+import { entriesIn, entryOf } from './entries.ts'
+import { type Entry, GroupView, indexAt, ReplicaView } from './group-view.ts'
 import { invariants } from './invariants.ts'
 import { type Invariant, type Listeners, listenersOf } from './invariant.ts'
 import type { Nemesis } from './nemesis.ts'
@@ -49,6 +37,7 @@ export class Watch {
   readonly #world: World
   readonly #brokers: readonly SimBroker[]
   readonly #apart: boolean
+  readonly #compacts: boolean
   readonly #invariants: readonly Invariant[]
   readonly #observed: Listeners
   readonly #groups = new Map<string, GroupView>()
@@ -62,6 +51,7 @@ export class Watch {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
+    this.#compacts = shape.compaction !== undefined
     const { loses, delays } = shape.weather
     const hasSameDate = (): boolean => skewMsOf(brokers.map(({ clock }) => clock)) < skewMsMax
     this.#invariants = invariants((name, message) => world.violate(name, message), {
@@ -74,7 +64,7 @@ export class Watch {
       hasAged: () => world.noted('week-passes', 0) > 0,
       hasIoFailed: () => brokers.some(({ number }) => world.noted('io-failed', number) > 0),
       isBelowFloor: broker => brokers[broker - 1]!.freeBytes < (shape.delays?.floorBytes ?? 0) / 4,
-      transactionTimeoutMs: shape.transactions?.timeoutMs ?? Infinity,
+      transactionTimeoutMs: shape.transactions?.timeoutMs ?? (this.#compacts ? compactedTimeoutMs : Infinity),
       metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
       snapshotBytesMin: shape.snapshotBytesMin
     })
@@ -140,6 +130,8 @@ export class Watch {
     const { open } = Log
     const { append, truncate, restart } = Log.prototype
     const { receive, takeLead } = Replica.prototype
+    const { judge } = Editions.prototype
+    let discards = false
     const { rename, removeFolder } = FaultyDisk.prototype
     Log.open = async function (options, replay) {
       let snapshot: Uint8Array | undefined
@@ -159,7 +151,7 @@ export class Watch {
     Log.prototype.append = function (batch, term, lastOffsetDelta, maxTimestamp) {
       const view = watch.#byLog.get(this)
       const base = append.call(this, batch, term, lastOffsetDelta, maxTimestamp)
-      if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term))
+      if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term, watch.#compacts))
       return base
     }
     Log.prototype.truncate = function (offset, out) {
@@ -172,9 +164,18 @@ export class Watch {
     }
     Replica.prototype.receive = function (message, out) {
       if (message.kind === 'raft-in') watch.#raftIn(this, message.message)
+      discards = false
       const event = receive.call(this, message, out)
+      if (discards) watch.#copyRestarted(this.log)
       watch.#observe(this)
+      if (event === 'swapped') watch.#swapped(this.log)
+      if (event === 'round-ended') watch.#roundEnded(this.log)
       return event
+    }
+    Editions.prototype.judge = function (edition, out) {
+      const verdict = judge.call(this, edition, out)
+      discards = verdict === 'discard-log'
+      return verdict
     }
     Replica.prototype.takeLead = function (term, out) {
       if (this.term === term) watch.#asksForElection(this)
@@ -241,6 +242,7 @@ export class Watch {
       Mailbox.prototype.push = push
       Object.assign(FaultyDisk.prototype, { rename, removeFolder })
       Log.open = open
+      Editions.prototype.judge = judge
       HardStateStore.open = openStore
       HardStateStore.prototype.save = save
       Object.assign(Log.prototype, { append, truncate, restart })
@@ -331,20 +333,9 @@ export class Watch {
     const before = group.replicas.get(broker.number)
     const view = new ReplicaView(group, broker.number, log)
     view.incarnation = broker.incarnation
-    for (const segment of log.segments) {
-      const bytes = broker.disk.peek(segmentPath(log.directory, segment.base, 'log'))
-      for (let at = 0; at < segment.writtenSize; at += batchBytesOf(bytes, at)) {
-        // Zeros that were written ahead may stay behind the last batch of a closed segment.
-        if (batchBytesOf(bytes, at) === batchPrefixBytes) break
-        if (validateStoredBatch(bytes, at, segment.writtenSize) !== 0) {
-          this.#world.violate(
-            'DiskIsSound',
-            `broker ${broker.number}, ${name}: segment ${segment.base} holds no sound batch at ${at}`
-          )
-          return
-        }
-        view.add(entryOf(bytes, at, baseOffsetOf(bytes, at), leaderEpochOf(bytes, at)))
-      }
+    for (const stored of log.segments.flatMap(segment => this.#read(view, segment))) {
+      for (const entry of this.#originalsOf(view, stored)) view.add(entry)
+      view.stored.push(stored)
     }
     group.replicas.set(broker.number, view)
     this.#byLog.set(log, view)
@@ -359,10 +350,77 @@ export class Watch {
     }
   }
 
-  #appended (view: ReplicaView, entry: Entry): void {
-    view.truncateTo(entry.base)
-    view.add(entry)
-    for (const invariant of this.#observed.appended) invariant.appended(view.group, view, entry)
+  #read ({ group, broker, log }: ReplicaView, { base, writtenSize }: Segment): Entry[] {
+    const bytes = this.#brokers[broker - 1]!.disk.peek(segmentPath(log.directory, base, 'log'))
+    const entries = entriesIn(bytes, writtenSize, this.#compacts)
+    if (typeof entries !== 'number') return entries
+    const where = `broker ${broker}, ${group.name}: segment ${base}`
+    this.#world.violate('DiskIsSound', `${where} holds no sound batch at ${entries}`)
+    return []
+  }
+
+  #appended (view: ReplicaView, stored: Entry): void {
+    view.truncateTo(stored.base)
+    for (const entry of this.#originalsOf(view, stored)) {
+      view.add(entry)
+      for (const invariant of this.#observed.appended) invariant.appended(view.group, view, entry)
+    }
+    view.stored.push(stored)
+  }
+
+  /** Returns the batches that a stored one stands for, and has the invariants check what compaction made of them. */
+  #originalsOf (view: ReplicaView, stored: Entry): readonly Entry[] {
+    const { group } = view
+    const { cleanTo = 0, purgeTo = 0 } = compactionOf(stored) ?? {}
+    group.cleanTo = Math.max(group.cleanTo, cleanTo)
+    group.purgeTo = Math.max(group.purgeTo, purgeTo)
+    const originals = originalsOf(group, stored)
+    if (originals === undefined) return [stored]
+    for (const invariant of this.#observed.rewritten) invariant.rewritten(group, view, stored, originals)
+    return originals
+  }
+
+  #swapped (log: Log): void {
+    const view = this.#byLog.get(log)!
+    const { group, broker, stored } = view
+    const { base, end } = log.compaction.swapped!
+    const segment = log.segments.find(segment => segment.base === base)
+    // Retention or a reset may have removed it already.
+    if (segment === undefined) return
+    const copy = this.#read(view, segment)
+    const first = indexAt(stored, base)
+    const inputs = stored.splice(first, indexAt(stored, end) - first, ...copy)
+    this.#world.note('swapped', broker, () => `${group.name} from ${base} to ${end}`)
+    if (copy.at(-1)?.end !== end || copy.some((entry, index) => entry.base !== (copy[index - 1]?.end ?? base))) {
+      this.#world.violate('LogMatching', `${group.name}: broker ${broker} lacks offsets in its new segment ${base}`)
+    }
+    for (const entry of copy) this.#originalsOf(view, entry)
+    const markers = inputs.filter(({ base, marker }) =>
+      marker !== undefined && !copy.some(kept => kept.base === base && kept.marker !== undefined)
+    )
+    if (markers.length > 0 || purgesTombstone(stored, inputs)) this.#world.note('purged', broker, () => group.name)
+    const snapshots = [...this.#brokers[broker - 1]!.disk.sizes.keys()]
+      .filter(path => dirname(path) === log.directory)
+      .flatMap(path => offsetOfName(basename(path), 'snapshot') ?? [])
+    for (const invariant of this.#observed.swapped) invariant.swapped(group, view, markers, snapshots)
+  }
+
+  #copyRestarted (log: Log): void {
+    const view = this.#byLog.get(log)!
+    if (view.isGone) return
+    this.#world.note('copy-restarted', view.broker, () => `${view.group.name} at ${view.logEnd}`)
+    for (const invariant of this.#observed.copyRestarted) invariant.copyRestarted(view.group, view)
+    view.isGone = true
+  }
+
+  #roundEnded (log: Log): void {
+    const { broker, group } = this.#byLog.get(log)!
+    const { outcome, cleaned } = log.compaction
+    this.#world.note('round-ended', broker, () => `${group.name} ${outcome!.state} ${JSON.stringify(cleaned)}`)
+    if (outcome!.state === 'done') this.#world.note('round-done', broker, () => group.name)
+    if (outcome!.state === 'damaged') {
+      this.#world.violate('DiskIsSound', `broker ${broker}, ${group.name}: a round finds ${JSON.stringify(outcome)}`)
+    }
   }
 
   #cuts (log: Log, from: number): void {
@@ -426,25 +484,17 @@ export class Watch {
   }
 
   #tellState (view: ReplicaView, { state }: Replica): void {
-    if (!view.entries.some(({ isTransactional }) => isTransactional)) return
+    if (view.group.cleanTo === 0 && !view.entries.some(({ isTransactional }) => isTransactional)) return
     const snapshot = state.snapshot()
     for (const invariant of this.#observed.stateSeen) invariant.stateSeen(view.group, view, snapshot)
   }
 }
 
-function entryOf (bytes: Uint8Array, at: number, base: number, term: number): Entry {
-  return {
-    base,
-    end: base + lastOffsetDeltaOf(bytes, at) + 1,
-    term,
-    crc: crcOf(bytes, at),
-    control: isControl(bytes, at),
-    producerId: producerIdOf(bytes, at),
-    producerEpoch: producerEpochOf(bytes, at),
-    baseSequence: baseSequenceOf(bytes, at),
-    bytes: batchBytesOf(bytes, at),
-    isTransactional: isTransactional(bytes, at),
-    marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
-    hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined
-  }
+/** Returns whether a swap has removed a tombstone that no record in the log supersedes. */
+function purgesTombstone (stored: readonly Entry[], inputs: readonly Entry[]): boolean {
+  const keys = new Set(stored.flatMap(recordsOf).map(({ key }) => key))
+  // An aborted tombstone is removed too, but deletes nothing.
+  return inputs.filter(({ isTransactional }) => isTransactional !== true).flatMap(recordsOf).some(({ key, value }) =>
+    value === undefined && !keys.has(key)
+  )
 }

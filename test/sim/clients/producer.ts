@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { crcOf } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { textOf } from '../../cluster/history.ts'
 import type { Planned } from '../event-queue.ts'
@@ -35,6 +35,10 @@ export interface ProducerOptions {
   readonly batchesMax: number
   /** A batch that is not answered after so long is given up. */
   readonly deliveryMs: number
+  /** Returns the record for a value. By default it has no key. */
+  readonly recordOf?: (value: string) => RecordInput
+  /** How old its timestamps are. */
+  readonly ageMs?: number
 }
 
 interface Batch {
@@ -56,6 +60,8 @@ const initVersion = 4
 const retryMs = 100
 
 type PartitionResponse = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
+
+export const keyless = (value: string): RecordInput => ({ value })
 
 export class Producer {
   readonly #options: ProducerOptions
@@ -157,7 +163,8 @@ class Identity {
       this.#number = this.#options.ledger.history.addProducer({ atomic: true })
       this.#next = 0
     }
-    const { partitions, recordsMax, valueBytesMax, inFlightMax, deliveryMs } = this.#options
+    const { partitions, recordsMax, valueBytesMax, inFlightMax, deliveryMs, recordOf = keyless, ageMs = 0 } =
+      this.#options
     const client = this.#client
     const partition = partitions[client.below(partitions.length)]!
     const lane = this.#lanes[partition]!
@@ -169,8 +176,8 @@ class Identity {
     const sequence = this.#producerId < 0 ? -1 : this.#sequences[partition]!
     if (sequence >= 0) this.#sequences[partition] = sequence + count
     const bytes = buildBatch({
-      records: Array.from({ length: count }, (_, i) => ({ value: textOf(this.#number, first + i, filling) })),
-      timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs),
+      records: Array.from({ length: count }, (_, i) => recordOf(textOf(this.#number, first + i, filling))),
+      timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs) - ageMs,
       producerId: this.#producerId,
       producerEpoch: this.#epoch,
       baseSequence: sequence

@@ -11,6 +11,7 @@ import { buildBatch } from '../../../src/record/records.ts'
 import { textOf } from '../../cluster/history.ts'
 import type { Planned } from '../event-queue.ts'
 import type { Ledger } from './ledger.ts'
+import { keyless, type ProducerOptions } from './producer.ts'
 import type { SimClient } from './sim-client.ts'
 
 /** Under which a producer writes, with the next sequence of each partition. */
@@ -20,7 +21,7 @@ export interface Identity {
   readonly sequences: number[]
 }
 
-export interface TransactionBatchesOptions {
+export interface TransactionBatchesOptions extends Pick<ProducerOptions, 'recordOf'> {
   readonly client: SimClient
   readonly ledger: Ledger
   /** Index in the history of each partition. */
@@ -78,12 +79,12 @@ export class TransactionBatches {
   /** @returns the number of its first record */
   send (partition: number, count: number): number {
     const client = this.#client
-    const { valueBytesMax, number, identity: { producerId, epoch, sequences } } = this.#options
+    const { valueBytesMax, number, recordOf = keyless, identity: { producerId, epoch, sequences } } = this.#options
     const first = this.#next
     this.#next += count
     const filling = 'x'.repeat(client.below(valueBytesMax))
     const bytes = buildBatch({
-      records: Array.from({ length: count }, (_, i) => ({ value: textOf(number, first + i, filling) })),
+      records: Array.from({ length: count }, (_, i) => recordOf(textOf(number, first + i, filling))),
       timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs),
       attributes: transactional,
       producerId,

@@ -21,10 +21,11 @@ import type { ChainInput, Input } from './chain-input.ts'
 import type { CommittedLedger } from './committed-ledger.ts'
 import { Coordinator, CoordinatorKey } from './coordinator.ts'
 import type { Ledger } from './ledger.ts'
+import type { ProducerOptions } from './producer.ts'
 import type { Response, SimClient } from './sim-client.ts'
 import { type Identity, TransactionBatches } from './transaction-batches.ts'
 
-export interface TransactionalProducerOptions {
+export interface TransactionalProducerOptions extends Pick<ProducerOptions, 'recordOf'> {
   readonly client: SimClient
   readonly ledger: Ledger
   readonly committed: CommittedLedger

@@ -2,7 +2,12 @@
  * Raft's log matching: two logs that hold an entry of the same offset and term are the same up to there. Checked entry
  * by entry: what has the same offset and term must be the same batch behind the same batch, and so on down by
  * induction.
+ *
+ * In a compacted log this holds for the original batches. What replaces them keeps their offsets, their term and
+ * producer, and the records that survive.
  */
+import { ControlType } from '../../../src/record/control-types.ts'
+import { recordsOf, typeOf } from '../compaction-view.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
@@ -58,4 +63,30 @@ export class LogMatching implements Invariant {
       )
     }
   }
+
+  rewritten (group: GroupView, { broker }: ReplicaView, stored: Entry, originals: readonly Entry[]): void {
+    const wrong = changeOf(stored, originals)
+    if (wrong === undefined) return
+    this.#violate('LogMatching', `${group.name}: at ${stored.base} on broker ${broker}, compaction has ${wrong}`)
+  }
+}
+
+/** New replicas replay these entries. */
+const lastingTypes: readonly number[] = [ControlType.leaderChange, ControlType.configuration, ControlType.logStart]
+
+/** Returns what compaction has changed but must not, or undefined. */
+function changeOf (stored: Entry, originals: readonly Entry[]): string | undefined {
+  const first = originals[0]!
+  const isGap = typeOf(stored) === ControlType.gap
+  if (first.base !== stored.base || (isGap ? originals.at(-1)! : first).end !== stored.end) return 'moved offsets'
+  if (originals.some(({ term }) => term !== stored.term)) return 'changed a term'
+  if (originals.some(original => lastingTypes.includes(typeOf(original)))) return 'changed an entry of the group'
+  if (isGap) return undefined
+  const producerOf = (entry: Entry): string => `${entry.producerId} ${entry.producerEpoch} ${entry.baseSequence}`
+  if (producerOf(stored) !== producerOf(first)) return 'changed the producer'
+  const changed = recordsOf(stored).find(({ offset, key, value }) => {
+    const original = recordsOf(first)[offset - first.base]
+    return original?.key !== key || original?.value !== value
+  })
+  return changed === undefined ? undefined : `put another record at ${changed.offset}`
 }

@@ -3,15 +3,30 @@
  * on a disk whose syncs fail; killed, without power, or closed, and opened again. After each step the log must say what
  * a plain list of its batches says: the terms, the batches themselves, and what their owner derives from snapshot and
  * replay.
+ *
+ * In the last steps batches have keys, and the log is compacted. A round may be ended by a kill or a power loss at any
+ * step of any of its swaps. A batch may then be missing from the files only if a later one has its key, and a marker
+ * only if it lies below all snapshots.
  */
+import { basename } from 'node:path'
+import { inspect } from 'node:util'
 import type { Offset, Term } from '../../../src/base/domain/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
-import { segmentPath } from '../../../src/log/segment.ts'
-import { baseOffsetOf, batchBytesOf, leaderEpochOf, validateStoredBatch } from '../../../src/record/record-batch.ts'
+import { offsetOfName, segmentPath } from '../../../src/log/segment.ts'
+import { isGap } from '../../../src/record/gap-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  leaderEpochOf,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../../../src/record/record-batch.ts'
+import { buildBatch } from '../../../src/record/records.ts'
+import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
-import { batchOf, LogHost } from '../../log/kit.ts'
+import { LogHost, splitBatches } from '../../log/kit.ts'
 import { Draws } from './draws.ts'
 
 interface Entry {
@@ -21,10 +36,16 @@ interface Entry {
   readonly term: number
   /** The letter that fills its records. */
   readonly fill: string
+  /** The key of its records. Undefined if they have none. */
+  readonly key: string | undefined
+  readonly isMarker?: boolean
 }
 
 const directory = '/data/topics/t-0'
 const steps = 60
+const compactedSteps = 40
+/** A swap of two inputs changes names and syncs about this often. */
+const swapOperations = 16
 
 function fillOf (bytes: Uint8Array, at: number): string {
   return String.fromCharCode(bytes[at + batchBytesOf(bytes, at) - 2]!)
@@ -39,6 +60,7 @@ class LogModel {
   #entries: Entry[] = []
   #written = 0
   #nowMs = 0
+  #compacts = false
   /** Exclusive: a loss of power takes nothing below. */
   #synced = 0
   /** By base offset, what the owner knows after the log was opened. */
@@ -58,8 +80,10 @@ class LogModel {
 
   async run (): Promise<string | undefined> {
     await this.#open()
-    for (let i = 0; i < steps; i++) {
-      await this.#step()
+    for (let i = 0; i < steps + compactedSteps; i++) {
+      this.#compacts = i >= steps
+      if (this.#compacts && this.#draws.once(2)) await (this.#draws.once(3) ? this.#compact() : this.#append())
+      else await this.#step()
       const problem = this.#problem()
       if (problem !== undefined) return problem
     }
@@ -116,10 +140,29 @@ class LogModel {
         if (validateStoredBatch(bytes, at, writtenSize) !== 0) {
           return `${found.join(' ')} and no sound batch at ${at} of segment ${base}`
         }
-        found.push(`${baseOffsetOf(bytes, at)}:${leaderEpochOf(bytes, at)}${fillOf(bytes, at)}`)
+        const term = leaderEpochOf(bytes, at)
+        for (const { base, fill } of this.#entriesOf(bytes, at)) found.push(`${base}:${term}${fill}`)
       }
     }
     return found.join(' ')
+  }
+
+  /** Returns the entries that a stored batch stands for. A gap stands only for those that may be removed. */
+  #entriesOf (bytes: Uint8Array, at: number): ReadonlyArray<Pick<Entry, 'base' | 'fill'>> {
+    const [base, end] = [baseOffsetOf(bytes, at), nextOffsetOf(bytes, at)]
+    if (!isGap(bytes, at)) return [{ base, fill: fillOf(bytes, at) }]
+    const { logStartOffset, highWatermark } = this.#host.log
+    const snapshots = [...this.#disk.sizes.keys()].flatMap(path => offsetOfName(basename(path), 'snapshot') ?? [])
+    const mayGo = (entry: Entry): boolean =>
+      entry.isMarker === true
+        ? snapshots.every(offset => entry.base < offset)
+        : entry.end <= logStartOffset || this.#isSuperseded(entry, highWatermark)
+    return this.#entries.filter(entry => entry.base >= base && entry.end <= end)
+      .map(entry => mayGo(entry) ? entry : { ...entry, fill: ' (removed)' })
+  }
+
+  #isSuperseded ({ base, key }: Entry, end: number): boolean {
+    return key !== undefined && this.#entries.some(later => later.key === key && later.base > base && later.end <= end)
   }
 
   // ---- what happens to it
@@ -152,8 +195,16 @@ class LogModel {
     for (let count = 1 + draws.below(3); count > 0; count--) {
       const records = 1 + draws.below(3)
       const fill = String.fromCharCode(97 + this.#written++ % 26)
-      const base = this.#host.append(batchOf(records, 10 + draws.below(60), 1000, fill), term)
-      this.#entries.push({ base, end: base + records, term, fill })
+      const value = fill.repeat(10 + draws.below(60))
+      const key = this.#compacts ? draws.pick(['a', 'b', 'c']) : undefined
+      const batch = buildBatch({ records: Array(records).fill({ key, value }), timestamp: 1000 })
+      const base = this.#host.append(batch, term)
+      this.#entries.push({ base, end: base + records, term, fill, key })
+    }
+    if (this.#compacts && draws.once(3)) {
+      const batch = markerBatch({ producerId: 1, epoch: 0, number: 1, isCommit: true, coordinatorTerm: 1 }, 1000)
+      const base = this.#host.append(batch, term)
+      this.#entries.push({ base, end: base + 1, term, fill: fillOf(batch, 0), key: undefined, isMarker: true })
     }
     this.#did(`append to ${this.#end} in term ${term}`)
     this.#host.log.flush(this.#host)
@@ -242,15 +293,61 @@ class LogModel {
     this.#host.drain()
   }
 
-  async #restart (): Promise<void> {
+  /** Runs a round over all that is written. Most rounds are interrupted. */
+  async #compact (): Promise<void> {
+    const host = this.#host
+    const { log } = host
+    await this.#jobsDone()
+    log.advanceHighWatermark(log.durableEndOffset)
+    const cleanTo = log.highWatermark
+    const round = { cleanTo, limit: cleanTo, purgeBelow: cleanTo, filed: [], producers: new Map(), expires: false }
+    if (!log.compaction.start({ ...round, freeBytesMin: 0 }, host)) return
+    this.#did(`compact to ${cleanTo}`)
+    const isHalted = this.#haltInSwap(this.#draws.below(3 * swapOperations))
+    while (log.compaction.isRunning && !isHalted()) await this.#jobsDone()
+    this.#disk.fault = undefined
+    if (isHalted()) {
+      // The round began with a sync.
+      this.#synced = cleanTo
+      return await this.#restart(this.#draws.pick(['crash', 'crash', 'kill']), true)
+    }
+    const { outcome, cleaned: { cleanEnd } } = log.compaction
+    // Under `os`, a log whose sync has failed makes nothing durable until it is reopened.
+    if (outcome?.state === 'failed' && this.#config.flush === 'os' && outcome.error === log.failure) return
+    if (outcome?.state !== 'done') throw new Error(`the round ends with ${inspect(outcome)}`)
+    const left = log.segments.filter(({ base }) => base < cleanEnd)
+      .flatMap(({ base, size }) => splitBatches(this.#disk.peek(segmentPath(directory, base, 'log')).subarray(0, size)))
+      .find(({ base, bytes }) =>
+        !isGap(bytes, 0) && this.#isSuperseded(this.#entries.find(entry => entry.base === base)!, cleanEnd)
+      )
+    if (left !== undefined) {
+      throw new Error(`the log is clean up to ${cleanEnd}, and keeps the old batch at ${left.base}`)
+    }
+  }
+
+  /** Stops the disk after so many syncs and changes of names, counted from the sync of the first copy. */
+  #haltInSwap (operations: number): () => boolean {
+    const disk = this.#disk
+    let count = 0
+    disk.fault = (operation, path) => {
+      const counts = count > 0 ? ['sync', 'rename', 'remove', 'sync-folder'].includes(operation) : operation === 'sync'
+      if (!counts || (count === 0 && !path.endsWith('.log.new')) || count++ < operations) return undefined
+      this.#did(`halt before ${operation} ${basename(path)}`)
+      disk.dead = true
+      return 'EIO'
+    }
+    return () => disk.dead
+  }
+
+  /** @param isInSwap  whether a power loss may keep any of the unsynced changes of names, not only the first ones */
+  async #restart (how = this.#draws.pick(['kill', 'crash', 'close']), isInSwap = false): Promise<void> {
     const { log } = this.#host
-    const how = this.#draws.pick(['kill', 'crash', 'close'] as const)
     const kept = how === 'crash' ? this.#synced : log.durableEndOffset
     this.#did(how)
     this.#disk.fault = undefined
     if (how === 'close') {
       await log.close(this.#draws.once(3) || log.unflushedBytes > 0 ? undefined : this.#statesBelow(Infinity))
-    } else this.#disk = this.#disk[how]()
+    } else this.#disk = how === 'kill' ? this.#disk.kill() : this.#disk.crash(isInSwap)
     if (how === 'crash') this.#boot++
     await this.#open()
     const end = this.#host.log.logEndOffset
@@ -280,7 +377,11 @@ class LogModel {
         this.#derived = new Map(JSON.parse(Buffer.from(bytes).toString()) as Array<[number, string]>)
       },
       batch: bytes => {
-        this.#derived.set(baseOffsetOf(bytes, 0), fillOf(bytes, 0))
+        if (!isGap(bytes, 0)) this.#derived.set(baseOffsetOf(bytes, 0), fillOf(bytes, 0))
+        else {
+          const [from, to] = [baseOffsetOf(bytes, 0), nextOffsetOf(bytes, 0)]
+          for (const { base, fill } of this.#entries) if (base >= from && base < to) this.#derived.set(base, fill)
+        }
       }
     }
     this.#host = await LogHost.open({

@@ -6,6 +6,7 @@ import { promoteWithAmnesia, readUnconfirmed, resetWithUncommitted } from './bel
 import { changeTwice } from './change-twice.ts'
 import { commitOlderTerm } from './commit-older-term.ts'
 import { commitUnverified } from './commit-unverified.ts'
+import { compaction } from './compaction.ts'
 import { countNewMajorityOnly } from './count-new-majority-only.ts'
 import { forgetMessages } from './deduplication.ts'
 import { forgetRollback } from './forget-rollback.ts'
@@ -99,7 +100,8 @@ export const mutations: readonly Mutation[] = [
   fetchPendingOffsets,
   takeOffsetsOfOthers,
   forgetMessages,
-  ...normalOperation
+  ...normalOperation,
+  ...compaction
 ]
 
 /** @throws Error  there is none of that name */

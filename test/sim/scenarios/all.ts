@@ -1,12 +1,22 @@
 /** All scenarios, by name. */
+import { compaction } from './compaction.ts'
 import { drills } from './drills.ts'
 import { normalOperation } from './normal-operation.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 
-export type ScenarioName = keyof typeof drills | keyof typeof normalOperation | keyof typeof regressions
+export type ScenarioName =
+  keyof typeof compaction |
+  keyof typeof drills |
+  keyof typeof normalOperation |
+  keyof typeof regressions
 
-export const scenarios: Readonly<Record<ScenarioName, Scenario>> = { ...regressions, ...normalOperation, ...drills }
+export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
+  ...regressions,
+  ...normalOperation,
+  ...drills,
+  ...compaction
+}
 
 /** @throws Error  there is none of that name */
 export function scenarioOf (name: string): Scenario {

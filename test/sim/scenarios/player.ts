@@ -72,7 +72,9 @@ export class Player {
       else {
         const { number } = this.#brokerOf(step.on)
         const { world } = this.#field
-        this.#until(`broker ${number} notes ${step.awaitNote}`, () => world.noted(step.awaitNote, number) > 0)
+        const note = 'awaitNote' in step ? step.awaitNote : step.awaitNext
+        const before = 'awaitNote' in step ? 0 : world.noted(note, number)
+        this.#until(`broker ${number} notes ${note}`, () => world.noted(note, number) > before)
       }
     }
   }

@@ -6,7 +6,16 @@ import { newestLevel, type Shape, shortSchedule } from '../swarm.ts'
 import { producers } from './clients.ts'
 
 /** The Raft group that a script is about: the metadata log, or partition 0 of a topic. */
-export type Subject = 'metadata' | 'main' | 'pruned' | 'delays' | 'transfers' | 'groups' | 'jobs' | 'transactions'
+export type Subject =
+  'metadata' |
+  'main' |
+  'pruned' |
+  'delays' |
+  'transfers' |
+  'compacted' |
+  'groups' |
+  'jobs' |
+  'transactions'
 
 /**
  * A broker, by its part in the subject. `first` is the leader when the script begins, `second` and `third` are its
@@ -40,7 +49,9 @@ export type Step =
   { readonly handTo: Role } |
   { readonly waitMs: number } |
   /** Waits until the trace has had this note about a broker since the script began. */
-  { readonly awaitNote: string, readonly on: Role }
+  { readonly awaitNote: string, readonly on: Role } |
+  /** Waits until the trace has this note about a broker once more. */
+  { readonly awaitNext: string, readonly on: Role }
 
 export interface Scenario {
   /** What happens, in one sentence. */

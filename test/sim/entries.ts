@@ -1,0 +1,49 @@
+/** Turns the bytes of batches into the entries that invariants see. */
+import {
+  baseOffsetOf,
+  baseSequenceOf,
+  batchBytesOf,
+  batchPrefixBytes,
+  crcOf,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf,
+  validateStoredBatch
+} from '../../src/record/record-batch.ts'
+import { ControlType } from '../../src/record/control-types.ts'
+import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
+import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
+import type { Entry } from './group-view.ts'
+
+/** @param keepsBatch  whether the entry gets a copy of the bytes */
+export function entryOf (bytes: Uint8Array, at: number, base: number, term: number, keepsBatch: boolean): Entry {
+  return {
+    base,
+    end: base + lastOffsetDeltaOf(bytes, at) + 1,
+    term,
+    crc: crcOf(bytes, at),
+    control: isControl(bytes, at),
+    producerId: producerIdOf(bytes, at),
+    producerEpoch: producerEpochOf(bytes, at),
+    baseSequence: baseSequenceOf(bytes, at),
+    bytes: batchBytesOf(bytes, at),
+    isTransactional: isTransactional(bytes, at),
+    marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
+    hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined,
+    batch: keepsBatch ? new Uint8Array(bytes.subarray(at, at + batchBytesOf(bytes, at))) : undefined
+  }
+}
+
+/** Returns the entries in the first `size` bytes of a segment, or the position at which it has no valid batch. */
+export function entriesIn (bytes: Uint8Array, size: number, keepsBatches: boolean): Entry[] | number {
+  const entries: Entry[] = []
+  // Zeros that were written ahead may stay behind the last batch of a closed segment.
+  for (let at = 0; at < size && batchBytesOf(bytes, at) !== batchPrefixBytes; at += batchBytesOf(bytes, at)) {
+    if (validateStoredBatch(bytes, at, size) !== 0) return at
+    entries.push(entryOf(bytes, at, baseOffsetOf(bytes, at), leaderEpochOf(bytes, at), keepsBatches))
+  }
+  return entries
+}
