@@ -201,8 +201,11 @@ export class PartitionFactory {
     let derived = derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
     const open = async (): ReturnType<ReactorLogs['open']> =>
-      await logs.open(topicId, partition, config, state, (expired, limits) => {
-        if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
+      await logs.open(topicId, partition, config, state, {
+        topic,
+        onExpired: (expired, limits) => {
+          if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
+        }
       })
     let opened = await open()
     if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {

@@ -55,7 +55,7 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    onExpired?: OnExpired
+    { topic, onExpired }: { readonly topic?: string, readonly onExpired?: OnExpired } = {}
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
@@ -67,7 +67,11 @@ export class ReactorLogs {
       bootId,
       scan: scans.scan,
       cleaner,
-      onRound: roundLogger(logger, `${topicId}-${partition}`, () => row.add(metrics.damagedSegments)),
+      onRound: roundLogger(
+        logger,
+        { topic, partition, group: `${topicId}-${partition}` },
+        () => row.add(metrics.damagedSegments)
+      ),
       keptFrom: () => state.keptFrom,
       ...onExpired === undefined ? {} : { onExpired },
       onGroup: (bytes, tookMs, synced) => {

@@ -6,8 +6,10 @@ import t from 'tap'
 import { silentLogger, type Logger } from '../../src/base/logging/logger.ts'
 import { LostLeaders } from '../../src/broker/log-lines/lost-leaders.ts'
 import { describeQuorum } from '../../src/protocol/apis/describe-quorum.ts'
+import { buildBatch } from '../../src/record/records.ts'
+import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { createTopic, deleteTopic } from './requests.ts'
+import { append, createTopic, deleteTopic } from './requests.ts'
 
 t.test('start, topics and stop', async t => {
   const folder = await temporaryFolder(t)
@@ -83,4 +85,18 @@ t.test('lost leaders: one line for many, and none without news', async t => {
     { text: /have a leader$/ }
   ])
   t.equal(lines.length, 3)
+})
+
+t.test('a compaction round names its topic and partition', async t => {
+  const loggingFile = join(await temporaryFolder(t), 'ringmq.log')
+  const broker = await openBroker(t, { clock: 'manual', loggingLevel: 'info', loggingFile })
+  const client = await openClient(t, broker)
+  await createTopic(client, 'prices', 2, { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1' })
+  const line = (): string | undefined => /^.*compacted a log.*\n/m.exec(readFileSync(loggingFile, 'utf8'))?.[0]
+  await until(async () => {
+    await append(client, 'prices', 1, buildBatch({ records: [{ key: 'k', value: 'v' }], timestamp: broker.clock.now }))
+    await broker.clock.advance('1m')
+    return line() !== undefined
+  })
+  t.match(JSON.parse(line()!), { topic: 'prices', partition: 1 })
 })

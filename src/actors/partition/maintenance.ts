@@ -272,7 +272,8 @@ export class Maintenance {
 
   /**
    * Whether retention may delete records. The topic may have become compacted while this broker was away, so retention
-   * waits for current settings. A full disk does not wait, because it may be unable to store them.
+   * waits for current settings. A full disk does not wait, because it may be unable to store them. Nor does a nearly
+   * full one if the partition has had pending messages.
    */
   mayExpire (): boolean {
     return this.#options.hasCurrentSettings() || this.#replica.log.rejection === 'full' ||

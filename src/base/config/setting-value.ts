@@ -94,7 +94,7 @@ export function allowedValues (range: ValueRange): string {
     case 'string':
       return values === undefined ? 'any text' : values.join(', ')
     case 'list':
-      return element?.words ?? `${values?.join(', ')}, or nothing`
+      return element?.words ?? `${values?.join(', ')}, a list such as ${values?.join(',')}, or nothing`
   }
 }
 

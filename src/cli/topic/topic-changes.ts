@@ -1,6 +1,6 @@
 /** Implements `topic add-partitions` and `topic delete-records`. */
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
-import { addPartitions, deleteBelow } from '../../client/admin/topic-admin.ts'
+import { addPartitions, checkDeletable, deleteBelow } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printResult } from '../terminal/output.ts'
@@ -57,6 +57,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
     Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const)
       .filter(([partition, end]) => end > ranges.get(partition)!.start)
   )
+  if (dryRun && planned.size > 0) await checkDeletable(cluster, name)
   const starts = dryRun || planned.size === 0 ? planned : await deleteBelow(cluster, name, planned)
   const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({
     partition,

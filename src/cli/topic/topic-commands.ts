@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { topicSettings, withoutUnit } from '../../base/config/topic-config.ts'
+import { hasCleanupPolicy, topicSettings, withoutUnit } from '../../base/config/topic-config.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -28,6 +28,8 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   if (settings.length === 0) {
     throw new CliError('no setting named; use --config NAME=VALUE, and repeat it for more', exitCode.usage)
   }
+  const policy = settings.findLast(({ name }) => name === 'cleanup.policy')
+  const before = policy && await cluster.topicSettings(topic)
   await suggesting(
     settings,
     () =>
@@ -43,7 +45,22 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
       )
     }`
   )
+  if (policy && before && exposesKeys(before, policy.value === '' ? [] : [policy])) {
+    printNote(
+      `note: retention now deletes old keys of ${topic}, even their newest values, by retention.ms and ` +
+        'retention.bytes; to keep them, set cleanup.policy=compact at once'
+    )
+  }
 }
+
+/** Returns whether a change leaves a topic with retention, and either adds `delete` or removes `compact`. */
+function exposesKeys (before: readonly Setting[], after: readonly Setting[]): boolean {
+  if (!hasPolicy(after, 'delete')) return false
+  return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))
+}
+
+const hasPolicy = (settings: readonly Setting[], policy: 'compact' | 'delete'): boolean =>
+  hasCleanupPolicy(Object.fromEntries(settings.map(({ name, value }) => [name, value])), policy)
 
 interface Setting {
   readonly name: string
@@ -153,6 +170,9 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     ])
   }
   console.log(table.toString())
+  if (offsets.size > 0 && hasPolicy(settings, 'compact')) {
+    printNote('note: messages counts offsets, including those that compaction removed')
+  }
 }
 
 export async function deleteTopic ({ config, cluster }: Session): Promise<void> {

@@ -36,7 +36,8 @@ const commands: readonly TopicCommand[] = [
     hasSettings: true,
     examples: [
       '--topic demo --partitions 3',
-      '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864'
+      '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864',
+      '--topic prices --config cleanup.policy=compact'
     ],
     note: '--config NAME=VALUE sets a topic setting; repeat it for more.',
     load: async () => (await present()).createTopic

@@ -10,6 +10,14 @@ import { retrying } from '../deadlines.ts'
 const compactedOnly =
   'messages can be deleted by offset only if the cleanup.policy of a compacted topic includes delete'
 
+/** @throws BrokerError  POLICY_VIOLATION if the topic's policy would make {@link deleteBelow} fail */
+export async function checkDeletable (cluster: Cluster, topic: string): Promise<void> {
+  const policy = (await cluster.effectiveSettings(topic, ['cleanup.policy'])).get('cleanup.policy') ?? ''
+  if (policy.includes('compact') && !policy.includes('delete')) {
+    checkTopic(topic, ErrorCode.POLICY_VIOLATION, compactedOnly)
+  }
+}
+
 /** @param total  the new number of partitions, including the existing ones */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
   await retrying(cluster.timeoutMs, async () => {

@@ -10,6 +10,7 @@
  */
 import { RingMQError } from '../errors/error.ts'
 import type { ReceivedMessage } from '../reader/fetched-messages.ts'
+import { warnOnce } from '../warnings.ts'
 
 /** The last message of a key in one partition. */
 export interface Entry {
@@ -36,6 +37,7 @@ export class TableEntries {
   readonly #topic: string
   readonly #bytesMax: number
   #bytes = 0
+  #hasWarned = false
 
   constructor (topic: string, bytesMax: number) {
     this.#topic = topic
@@ -56,6 +58,7 @@ export class TableEntries {
     const key = packed(message.key)
     const before = this.allOf(key)
     const after = before.filter(entry => entry.partition !== partition)
+    if (after.length > 0) this.#warnOfSplitKey()
     if (value !== null) after.push({ value: packed(value), partition, offset, timestamp })
     this.#reserve(bytesOf(key, after) - bytesOf(key, before))
     const [entry, ...older] = after.sort(newestFirst)
@@ -64,6 +67,15 @@ export class TableEntries {
     if (older.length === 0) this.#older.delete(key)
     else this.#older.set(key, older)
     if (entry?.value !== before[0]?.value) onChange?.(key, entry, before[0])
+  }
+
+  #warnOfSplitKey (): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    warnOnce(
+      `table ${this.#topic}: a key occurs in two partitions, so a tombstone may not delete it. Unless partitions ` +
+        'were added, the writers use different partitioners: set partitioner=murmur2_random in kcat and librdkafka'
+    )
   }
 
   #reserve (bytes: number): void {

@@ -16,6 +16,7 @@ import type { OpenClient } from '../open-client.ts'
 import type { Producer } from '../producer/producer.ts'
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
+import { warnOnce } from '../warnings.ts'
 import { type Entry, type EntryListener, packed } from './table-entries.ts'
 import type { TableFollower, TableFollowerOptions } from './table-follower.ts'
 import { TableWriter } from './table-writer.ts'
@@ -44,8 +45,8 @@ export interface TableOptions<Key = Buffer, Value = Buffer>
    */
   readonly maxBytes?: Size | undefined
   /**
-   * Called once for each key when the table has loaded, and then after each change. The table does not wait for a
-   * promise that it returns. Its errors go to `onError`.
+   * Called once for each key when `ready` has loaded the table, and then after each change. It should be synchronous:
+   * neither the table nor `close` waits for a promise, and the first one causes a warning. Its errors go to `onError`.
    */
   readonly onChange?: ((change: TableChange<Key, Value>) => void) | undefined
   /**
@@ -189,7 +190,17 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
    * @example for (const [key, value] of table) console.log(String(key), String(value))
    */
   [Symbol.iterator] (): IterableIterator<[Key, Value]> {
+    return this.entries()
+  }
+
+  /** Iterates over the keys with their values, as a loop over the table does. */
+  entries (): IterableIterator<[Key, Value]> {
     return this.#entries.entries().map(([key, entry]) => [this.#keyOf(key, entry), this.#valueOf(entry) as Value])
+  }
+
+  /** Calls a function with each value and its key, in no particular order. */
+  forEach (callback: (value: Value, key: Key, table: this) => void, thisArg?: unknown): void {
+    for (const [key, value] of this) callback.call(thisArg, value, key, this)
   }
 
   /**
@@ -281,7 +292,15 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
       } catch {
         // The failure was reported when that value arrived, and must not hide the change that replaces it.
       }
-      return onChange({ key: this.#keyOf(key, (entry ?? before)!), value: this.#valueOf(entry), previous })
+      const result = onChange({ key: this.#keyOf(key, (entry ?? before)!), value: this.#valueOf(entry), previous })
+      // The table cannot await the listener, which may itself await a write that the table has to read back.
+      if (result instanceof Promise) {
+        warnOnce(
+          `table ${this.#options.topic}: onChange returned a promise, which neither the table nor close awaits, so ` +
+            'calls overlap without limit and finish in any order; use a consumer for asynchronous work'
+        )
+      }
+      return result
     }
   }
 }

@@ -156,3 +156,28 @@ t.test('old messages are deleted, by offset and by time', async t => {
     stderr: /partitions 0 to 1, not 2/
   })
 })
+
+t.test('a change of policy says when retention begins to delete keys', async t => {
+  await run('topic', 'create', '--topic', 'policy', '--config', 'cleanup.policy=compact')
+  const steps = [['', true], ['delete', false], ['compact', false], ['compact,delete', true], ['delete', true]] as const
+  for (const [policy, isNoted] of steps) {
+    const { code, stderr } = await run('topic', 'alter', '--topic', 'policy', '--config', `cleanup.policy=${policy}`)
+    t.same([code, stderr.includes('retention now deletes old keys')], [0, isNoted], `to "${policy}"`)
+  }
+  t.match(await run('topic', 'alter', '--topic', 'policy', '--config', 'cleanup.policy=both'), {
+    stderr: /a list such as compact,delete/
+  })
+})
+
+t.test('a compacted topic: the help has an example, describe explains its count, and a dry run fails', async t => {
+  t.match(await run('topic', 'create', '--help'), { stdout: /--config cleanup.policy=compact/ })
+  await createTopic(client, 'keys', 1, { 'cleanup.policy': 'compact' })
+  await run('produce', '--topic', 'keys', '--key', 'k', '--message', 'v')
+  t.match(await run('topic', 'describe', '--topic', 'keys'), { code: 0, stderr: /messages counts offsets/ })
+  const deletion = ['topic', 'delete-records', '--topic', 'keys', '--before', 'latest']
+  const rejected = await run(...deletion)
+  t.match(rejected.stderr, /includes delete/)
+  t.same(await run(...deletion, '--dry-run'), rejected)
+  await run('topic', 'alter', '--topic', 'keys', '--config', 'cleanup.policy=compact,delete')
+  t.match(await run(...deletion, '--dry-run'), { code: 0, stdout: /new first offset/ })
+})

@@ -26,6 +26,12 @@ t.test('a table loads the newest values, and then follows the topic', async t =>
     [2, '2', undefined, true, false]
   )
   t.strictSame([[...table.keys()].sort(), [...table.values()].sort()], [['a', 'b'], ['1', '2']])
+  const visited: unknown[] = []
+  table.forEach((value, key, owner) => visited.push([key, value, owner === table]))
+  t.strictSame(
+    [[...table.entries()].sort(), visited.sort()],
+    [[['a', '2'], ['b', '1']], [['a', '2', true], ['b', '1', true]]]
+  )
   t.strictSame(changes.splice(0).sort(), ['a: - > 2', 'b: - > 1'])
 
   await write(client, 'follow', { a: '2', b: null, d: '1', absent: null })
@@ -84,6 +90,7 @@ t.test('a failed deserializer affects only its key, until the key is written aga
   t.equal(table.get(1)?.price, 20)
   const failure = { code: 'DESERIALIZER_FAILED', message: /value at offset 1 in partition 0 of typed/ }
   t.throws(() => table.get(2), failure)
+  t.throws(() => [...table], failure)
   await table.set(2, { price: 5 })
   t.match(errors, { length: 1, 0: failure })
   t.strictSame(changes.at(-1), { key: 2, value: { price: 5 }, previous: undefined })
@@ -178,4 +185,23 @@ t.test('a table keeps its contents while its topic is deleted, and reloads a new
   t.ok(changes.includes('gone: 1 > -'))
   await table.set('a', '1')
   t.equal(table.get('a'), '1')
+})
+
+t.test('a tombstone in another partition than its key, and an async listener, each cause one warning', async t => {
+  const warnings = t.capture(process, 'emitWarning')
+  const texts = (): string[] => warnings().map(({ args }) => String(args[0]))
+  await createCompacted(client, 'warned', 2)
+  const { table } = await loaded(client, 'warned')
+  await table.set('a', '1')
+  await table.set('a', '2')
+  t.strictSame(texts(), [])
+  const stray = { topic: 'warned', partition: 1 - keyPartition(Buffer.from('a'), 2), key: 'a', value: null }
+  await client.producer().sendBatch([stray, stray])
+  await table.catchUp()
+  t.match(texts(), { length: 1, 0: /^table warned: a key occurs in two partitions.*partitioner=murmur2_random/ })
+
+  await table.close()
+  const listening = await loaded(client, 'warned', { onChange: (async () => {}) as () => void })
+  await listening.table.set('b', '1')
+  t.match(texts(), { length: 1, 0: /^table warned: onChange returned a promise/ })
 })
