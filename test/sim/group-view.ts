@@ -111,7 +111,6 @@ export class ReplicaView implements Moving {
     this.highWatermark = highWatermark
     this.durableEnd = log.durableEndOffset
     this.truncateTo(log.logEndOffset)
-    this.group.start = Math.max(this.group.start, log.logStartOffset)
     this.speaks = true
   }
 }

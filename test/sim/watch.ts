@@ -455,6 +455,7 @@ export class Watch {
     const view = this.#byLog.get(replica.log)
     if (view === undefined) return
     this.#replicas.set(view, replica)
+    view.group.start = Math.max(view.group.start, replica.log.logStartOffset)
     const { configurations } = replica.state
     const before = view.configurations
     if (view.version !== configurations.version) {

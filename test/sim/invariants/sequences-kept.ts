@@ -18,7 +18,8 @@ export class SequencesKept implements Invariant {
   }
 
   stateSeen (group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void {
-    if (group.cleanTo === 0) return
+    // A replica that is catching up may have a gap for a batch, and lack the later ones that were kept instead.
+    if (group.cleanTo === 0 || replica.logEnd < group.committedEnd) return
     const { producers } = partitionStateIn(snapshot)
     const written = replica.entries.filter(({ producerId, control }) => producerId >= 0 && !control)
     for (const [id, last] of new Map(written.map(entry => [entry.producerId, entry]))) {
