@@ -80,7 +80,10 @@ export class Controller implements Actor<ControllerMessage> {
   #startedAt = 0
   #now = 0
   #out!: Outbox
-  /** The value of `#active`, and this broker's readiness, at the time of the last beat. */
+  /**
+   * The value of `#active`, and this broker's readiness, at the time of the last heartbeat. If either changes, a
+   * heartbeat is sent immediately.
+   */
   #reportedTo: Active | undefined
   #reportedReady = false
 
@@ -136,9 +139,10 @@ export class Controller implements Actor<ControllerMessage> {
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options)
     this.#host = new StateMachineHost({
-      // A broker with a full disk may lead, because the files of deleted topics may be what fills the disk, and they
-      // are removed only once the metadata can be read. But a standalone broker must first write a feature level at
-      // which groups have a log. Below that level they would stay in memory until the broker stops.
+      // A broker with a full disk may lead the metadata log, because the files of deleted topics may be what fills the
+      // disk, and they are removed only once a leader has confirmed the metadata. The exception is a standalone broker
+      // below the feature level that stores consumer groups in a log. It must be able to write the new level first, or
+      // its groups would stay in memory until it stops.
       leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
       replica,
       entries,
@@ -308,7 +312,8 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publisher.cluster(this.#out)
     this.#peers.tell(this.#out)
     if (!('nodeId' in record) || !this.#publisher.begun) return
-    // The image of a partition shows which of its brokers are live, so publish this broker's topics again.
+    // The published metadata of a partition shows which of its brokers are live, so republish every topic that has a
+    // replica on the changed broker.
     const isOn = (member: MemberId): boolean => this.#state.nodeOf(member) === record.nodeId
     for (const topic of this.#state.topics.values()) {
       if (topic.partitions.some(({ replicas }) => replicas.some(isOn))) this.#publisher.topic(topic.id, this.#out)
@@ -346,7 +351,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (!this.#isClustered) this.#active.finalizeAlone(out)
   }
 
-  /** Ends the active role. The host has already notified the requests that were waiting for a commit. */
+  /** Ends the active role. The state machine host has already notified the requests that were waiting for a commit. */
   #deactivate (out: Outbox): void {
     const active = this.#active!
     this.#options.note({ term: active.term }, 'this is no longer the active controller')
@@ -487,7 +492,10 @@ export class Controller implements Actor<ControllerMessage> {
     else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
   }
 
-  /** Handles a beat. A beat from a node's retired data folder does not extend the node's session. */
+  /**
+   * Handles a broker's heartbeat. It does not extend the session if the sender runs on a data folder that has since
+   * been replaced or unregistered.
+   */
   #onBeat (from: MemberId, beat: BrokerBeat): void {
     if (beat.leaving) this.#present.delete(from)
     const nodeId = this.#state.nodeOf(from)
@@ -561,7 +569,8 @@ export class Controller implements Actor<ControllerMessage> {
       thread: threads?.threadOf(actor)
     }
     if (this.#learn(report)) this.#gossip.add(report, this.#out)
-    // The partition reports another generation, so it has restarted since it was sent its assignment.
+    // The partition reports another version of its replica assignment than the metadata has, for example because its
+    // actor has restarted. Send it the current assignment.
     if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
       this.#tellIntent(topicId, partition)
     }
@@ -610,7 +619,9 @@ export class Controller implements Actor<ControllerMessage> {
     this.#active?.tick(this.#out, this.#now)
   }
 
-  /** Sends a beat to the active controller, and registers this broker if its registration is missing or outdated. */
+  /**
+   * Sends a heartbeat to the active controller, and registers this broker if its registration is missing or outdated.
+   */
   #report (): void {
     const { nodeId, member } = this.#options
     const beat = this.#broker.beat()

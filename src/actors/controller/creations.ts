@@ -108,8 +108,8 @@ function createdBy (reply: PlainReply, state: MetadataState): TopicId[] {
 }
 
 /**
- * Marks new topics that still lack leaders as timed out. Adding partitions still succeeds, because the leaderless
- * partitions may be the topic's older ones.
+ * Marks new topics that still lack leaders as timed out. A reply to CreatePartitions is left unchanged, because the
+ * partitions without a leader may be ones that the topic already had.
  */
 function lateReply (reply: PlainReply, late: ReadonlySet<TopicId>): PlainReply {
   if (reply.kind !== 'topics-created') return reply

@@ -33,7 +33,10 @@ export class Forwards {
   readonly #incarnation: number
   #next = 1
 
-  /** @param incarnation  a number that differs for each incarnation of the controller */
+  /**
+   * @param incarnation  a number that differs each time the controller starts, so that replies to an earlier run are
+   *   recognized
+   */
   constructor (incarnation: number) {
     this.#incarnation = incarnation
   }
@@ -97,8 +100,8 @@ export class Forwards {
   expire (now: number, out: Outbox): void {
     for (const [number, open] of this.#inFlight) {
       if (open.deadline > now) continue
-      // A held reply is still correct, so send it. The exception is a read, whose reply promises that this broker has
-      // replayed that far.
+      // If the reply has arrived and only waits for this broker to replay the log, it is still correct, so send it. The
+      // exception is a metadata read, whose reply promises that this broker has replayed that far.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply
       this.#finish(
         number,

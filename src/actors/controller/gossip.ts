@@ -11,14 +11,17 @@ import type { ControllerOut } from '../../replica/link-messages.ts'
 
 /** The maximum number of partitions per message. */
 const chunk = 500
-/** All partitions are announced again within about this many rounds. The slices grow with the number of partitions. */
+/**
+ * The number of `refresh` calls within which all partitions are announced again. The more partitions this broker leads,
+ * the more each call announces.
+ */
 const rounds = 30
 const refreshMin = 20
 
 export interface GossipOptions {
   readonly self: MemberId
   readonly leaders: LeadersTable
-  /** The links actor of this thread, or undefined on a standalone broker. */
+  /** The actor that manages this thread's connections to other brokers, or undefined on a standalone broker. */
   readonly links: ActorId | undefined
   readonly others: () => readonly MemberId[]
   /** See {@link LeadersAnnounced}. */
@@ -69,8 +72,8 @@ export class Gossip {
   #tell (to: MemberId, leaders: readonly LeaderReport[], out: Outbox): void {
     const { links, threadPorts } = this.#options
     if (links === undefined) return
-    // Send one message even without leaders, because it carries the thread ports, and the receiver may still have those
-    // of an earlier run.
+    // Send one message even if there are no partitions to announce. It carries the client ports of this broker's
+    // threads, and the receiver may still have the ports from before this broker restarted.
     for (let start = 0; start === 0 || start < leaders.length; start += chunk) {
       const body: LeadersAnnounced = { kind: 'leaders-told', leaders: leaders.slice(start, start + chunk), threadPorts }
       out.tell<ControllerOut>(links, { kind: 'controller-out', to, body })

@@ -37,8 +37,8 @@ export interface GroupsOpened {
 }
 
 /**
- * Returns the closed topic for the in-memory groups and the member that holds them, or undefined if no migration is
- * pending.
+ * If consumer groups are still migrating from memory into `__consumer_offsets`, returns that topic and the member that
+ * holds the groups. Otherwise returns undefined.
  */
 export function closedGroups (
   state: MetadataState

@@ -1,4 +1,7 @@
-/** Serves the topic lookups of the group coordinators and the vote keeper, which know topics only by id. */
+/**
+ * Serves topic lookups for the group coordinators and for the actor that stores Raft votes, which know topics only by
+ * id.
+ */
 import type { Outbox } from '../../runtime/actor.ts'
 import type { CheckTopics, ForgetTopic, NameTopics, TopicsNamed } from '../groups/messages.ts'
 import type { MetadataState } from './metadata/state.ts'
@@ -13,8 +16,9 @@ export function tellDeleted (
   state: MetadataState,
   readMetadata: (done: (known: boolean, out: Outbox) => void) => void
 ): void {
-  // An unknown id may also belong to a topic that is not replayed yet. The metadata log stores a vote like a partition,
-  // but is not a topic.
+  // An unknown id may belong to a new topic whose record this broker has not replayed yet, so catch up before reporting
+  // it as deleted. The id of the metadata log is skipped: it has a stored Raft vote like a partition, but is not a
+  // topic.
   const unknown = ids.filter(id => !state.topics.has(id) && id !== metadataTopicId)
   if (unknown.length === 0) return
   readMetadata((known, out) => {

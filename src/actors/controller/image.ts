@@ -1,6 +1,7 @@
 /**
- * Builds the network actors' image of the cluster from the metadata, the leaders and the local replicas. The image
- * names nodes instead of members.
+ * Builds the view of the cluster that network actors serve to clients, from the metadata, the known leaders and the
+ * local replicas. The view identifies brokers by node id, whereas the metadata uses Raft member ids, one per data
+ * folder.
  */
 import type { ActorId, MemberId, NodeId, TopicId } from '../../base/domain/ids.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
@@ -45,7 +46,8 @@ function partitionImage (
   const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
   return {
     actor: actorOf(topic, partition),
-    // Report the term even if its leader is retired, because clients ignore updates with an older term.
+    // Report the term even if the leader of that term has left the cluster, because clients ignore updates with an
+    // older term.
     term: leaders.get(topic.id, partition)?.term ?? 0 as PartitionImage['term'],
     // Clients know only live brokers, so a leader on a fenced broker is reported as no leader.
     leader: isLive(leader) ? leader : noNode,

@@ -13,7 +13,7 @@ export interface Leadership {
   /** The voters in the committed configuration of the Raft group. */
   readonly voters: Members
   readonly joint: boolean
-  /** The generation of the newest assignment that the leader knew, or -1 if it knew none. */
+  /** The version of the newest replica assignment that the leader knew, or -1 if it knew none. */
   readonly generation: number
   /**
    * The time when the leader's controller received the report, on that broker's monotonic clock. It orders the reports

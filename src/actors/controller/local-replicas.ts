@@ -41,8 +41,8 @@ import type { PartitionConfigured } from '../partition/messages.ts'
 const placementRetryMs = 1000
 const removalRetryMs = 10_000
 /**
- * The maximum number of partitions per placement, so that the first partitions of a large topic need not wait for the
- * last.
+ * The maximum number of partitions that one request to the supervisor starts, so that the first partitions of a large
+ * topic need not wait for the last.
  */
 const placedAtOnce = 50
 
@@ -63,7 +63,7 @@ interface Local {
 export interface LocalReplicasOptions {
   readonly placer: Placer
   readonly self: MemberId
-  /** The links actors of all threads. */
+  /** The actors that manage the connections to other brokers, one per thread. */
   readonly peers: readonly ActorId[]
   /** The committed metadata. */
   readonly state: MetadataState
@@ -125,8 +125,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Marks the partitions that a snapshot lists as held, but that are no longer assigned, for removal. Call it at
-   * startup, after the assignments are loaded.
+   * Schedules the removal of the partitions that have files here according to the snapshot (`held`), but are no longer
+   * assigned to this broker. Call it at startup, after the assignments are loaded.
    */
   left (held: Held): void {
     for (const [topicId, partitions] of held) {
@@ -174,7 +174,7 @@ export class LocalReplicas {
 
   /**
    * Checks whether this broker has replayed all committed metadata, unless that is already confirmed. Called with every
-   * beat.
+   * heartbeat.
    */
   verify (): void {
     if (this.#trusted || this.#isRequestInFlight) return
@@ -192,8 +192,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Removes the obsolete partitions without another read. None of them has run since startup, and the metadata was
-   * confirmed after that.
+   * Deletes the files of the partitions that were already unassigned at startup. No further metadata read is needed:
+   * none of these replicas has run since startup, and the metadata has since been confirmed as current.
    */
   #removeObsolete (out: Outbox): void {
     for (const [topicId, partitions] of this.#obsolete) {
@@ -305,7 +305,7 @@ export class LocalReplicas {
     if (actor !== noActor) this.#tellIntent(topic, partition, actor, out)
   }
 
-  /** Returns all Raft groups that run here, for a links actor that has just started. */
+  /** Returns all Raft groups that run here, for a newly started actor that routes messages between brokers. */
   raftGroups (): RaftGroupsChanged['placed'] {
     return [...this.#local].flatMap(([topicId, locals]) =>
       [...locals]

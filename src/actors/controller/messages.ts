@@ -86,8 +86,8 @@ export interface ProducerIdAllocated extends Reply {
 }
 
 /**
- * Assigns each of these message group slots to a partition, for as long as the topic exists. The reply is
- * {@link SlotsAssigned}.
+ * Assigns each of these slots (hash buckets of message groups) to a partition, for as long as the topic exists. The
+ * reply is {@link SlotsAssigned}.
  */
 export interface AssignSlots extends Request {
   readonly kind: 'assign-slots'
@@ -173,12 +173,12 @@ export interface PartitionResult {
 }
 
 /**
- * The reply is {@link ReassignmentsAltered}, sent once the target is durable. {@link ListReassignments} shows the
- * progress.
+ * The reply is {@link ReassignmentsAltered}, sent once the requested assignment is durable, without waiting for the
+ * replicas to move. {@link ListReassignments} shows the progress.
  */
 export interface AlterReassignments extends Request {
   readonly kind: 'alter-reassignments'
-  /** `replicas` is the target, preferred leader first. Null cancels a reassignment in progress. */
+  /** `replicas` lists the desired replicas, preferred leader first. Null cancels a reassignment in progress. */
   readonly partitions: ReadonlyArray<
     { readonly topic: string, readonly partition: number, readonly replicas: readonly NodeId[] | null }
   >
@@ -202,7 +202,7 @@ export interface ListReassignments extends Request {
 export interface Reassignment {
   readonly topic: string
   readonly partition: number
-  /** The target replicas, followed by those being removed. */
+  /** The replicas that the partition will have after the reassignment, followed by those being removed. */
   readonly replicas: readonly NodeId[]
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
@@ -248,7 +248,9 @@ export interface TransferLeaders extends Request {
 export interface DrainBroker extends Request {
   readonly kind: 'drain-broker'
   readonly nodeId: NodeId
-  /** False ends the drain, so that the broker is assigned partitions again. */
+  /**
+   * True starts moving the replicas off the broker. False stops that, so that the broker is assigned partitions again.
+   */
   readonly drain: boolean
 }
 
@@ -350,8 +352,8 @@ export interface BrokerRegistration {
 }
 
 /**
- * Relayed by the links actor when a broker asks to become a member, because it belongs to no cluster yet or has a new
- * data folder. The reply is {@link Joined}.
+ * Another broker's request to become a member, because it belongs to no cluster yet or has a new data folder. The actor
+ * that manages the connections between brokers relays it. The reply is {@link Joined}.
  */
 export interface Join extends Request {
   readonly kind: 'join'
@@ -372,8 +374,8 @@ export interface Joined extends Reply, Outcome {
 }
 
 /**
- * Sent by a thread's links actor when it starts, to get all peers and Raft groups. See `peers-changed` and
- * `raft-groups-changed`.
+ * Sent by a thread's links actor (which manages the connections to other brokers) when it starts, to get all peers and
+ * Raft groups. See `peers-changed` and `raft-groups-changed`.
  */
 export interface SubscribePeers extends Message {
   readonly kind: 'subscribe-peers'
@@ -488,7 +490,9 @@ export interface TopicImage {
   readonly id: TopicId
   readonly config: Readonly<Record<string, string>>
   readonly partitions: readonly PartitionImage[]
-  /** The partition of each message group slot. Undefined until a message group has had a message. */
+  /**
+   * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
+   */
   readonly slots?: SlotTable | undefined
 }
 
@@ -499,7 +503,10 @@ export interface MetadataImage extends Reply {
   readonly cluster: ClusterImage
 }
 
-/** Sent by a controller that starts. The image replaces everything that its previous incarnation published. */
+/**
+ * Sent by a controller after it starts. The image replaces everything that was published before the controller
+ * restarted.
+ */
 export interface MetadataReplaced extends Message {
   readonly kind: 'metadata-replaced'
   readonly topics: readonly TopicImage[]

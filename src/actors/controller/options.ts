@@ -30,7 +30,7 @@ export interface Placer {
 }
 
 export interface ControllerTiming {
-  /** The interval between beats to the active controller. */
+  /** The interval between heartbeats to the active controller. */
   readonly beatMs: number
   /** A broker that is silent for this long is fenced. */
   readonly sessionMs: number
@@ -58,8 +58,8 @@ export interface ControllerOptions {
   /** The network actors of all threads: each holds an image of the metadata. */
   readonly edges: readonly ActorId[]
   /**
-   * The links actors of all threads, starting with the controller's own thread. Empty on a standalone broker, which no
-   * other broker can join.
+   * The actors that manage the connections to other brokers, one per thread, starting with the controller's own thread.
+   * Empty on a standalone broker, which no other broker can join.
    */
   readonly peers: readonly ActorId[]
   readonly clusterId: string

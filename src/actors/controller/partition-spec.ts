@@ -7,12 +7,13 @@ export interface PartitionSpec {
   readonly partition: PartitionIndex
   readonly config: Readonly<Record<string, string>>
   /**
-   * The voters until the partition's log holds a configuration. Empty if this replica was added later, or is returning.
+   * The voters until the partition's log holds a configuration. Empty if this replica was added after the partition was
+   * created, or was removed and added again.
    */
   readonly initial: readonly MemberId[]
   /**
-   * The target voters when the replica was placed. A spec is reused for restarts, so the current target comes with
-   * `partition-assigned`.
+   * The replicas that were assigned when this replica was started, excluding those being removed. The spec is reused
+   * when the actor restarts, so the list may be outdated. The current one comes with `partition-assigned`.
    */
   readonly voters: readonly MemberId[]
   /** Producers with ids below this value may have written to a deleted topic of the same name. */

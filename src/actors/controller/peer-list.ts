@@ -10,7 +10,7 @@ const reportedTtlMs = 20_000
 
 export interface PeerListOptions {
   readonly self: MemberId
-  /** The links actors of all threads. */
+  /** The actors that manage the connections to other brokers, one per thread. */
   readonly links: readonly ActorId[]
   /** The committed metadata. */
   readonly state: MetadataState
@@ -95,7 +95,10 @@ export class PeerList {
     out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others() })
   }
 
-  /** Drops the reports that the log has caught up with, because any later address in the log is newer. */
+  /**
+   * Drops each reported address that the metadata log now has too, so that the report cannot override a later change in
+   * the log.
+   */
   #forgetKnown (): void {
     for (const { member, raftHost, raftPort } of this.#options.state.brokers.values()) {
       const reported = this.#reported.get(member)?.peer

@@ -9,7 +9,9 @@ import type { LeaderReport } from './leaders-table.ts'
 /** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */
 export interface Forward extends Message {
   readonly kind: 'forward'
-  /** The incarnation of the forwarding controller, so that it can ignore replies to an earlier incarnation. */
+  /**
+   * A number that differs each time the forwarding controller starts, so that it can ignore replies to an earlier run.
+   */
   readonly life: number
   readonly number: number
   /** A request without `replyTo` and `correlation`. */

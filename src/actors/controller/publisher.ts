@@ -27,8 +27,8 @@ export class Publisher {
   #clusterChanged = false
   #begun = false
   /**
-   * The subscriptions that arrived before `begin`, by network actor. They wait, because a listener that opened now
-   * would accept clients that the broker cannot serve yet.
+   * The subscriptions that arrived before `begin`, by network actor. Their replies are withheld, because a network
+   * actor opens its port when it gets the reply, and the broker cannot serve clients yet.
    */
   readonly #early = new Map<ActorId, SubscribeMetadata>()
 

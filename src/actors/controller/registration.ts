@@ -166,7 +166,8 @@ function registered (
       raftPort,
       rack,
       features: { min: features.min, max: features.max },
-      // A new member starts fenced, because it runs nothing yet. Its first ready beat unfences it.
+      // A new member starts fenced, because it runs nothing yet. It is unfenced by its first heartbeat that reports it
+      // as ready.
       fenced: broker?.fenced ?? true
     }
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }

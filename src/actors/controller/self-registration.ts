@@ -1,5 +1,5 @@
 /**
- * Represents this broker to the active controller. It builds the beats, and registers the broker whenever its
+ * Represents this broker to the active controller. It builds the heartbeats, and registers the broker whenever its
  * registration is missing or outdated.
  */
 import type { Respond } from './replies.ts'
@@ -36,8 +36,9 @@ export class SelfRegistration {
   }
 
   /**
-   * Whether the registration shows this broker's feature levels. The active controller must know of an upgrade before
-   * it unfences the broker; see `Active.beat`. A founder may not have registered yet.
+   * Whether the registration shows this broker's highest feature level. The active controller must know of an upgrade
+   * before it unfences the broker; see `Active.beat`. Also true if there is no registration yet, as for an initial
+   * voter of a new cluster.
    */
   get #isLevelKnown (): boolean {
     const { nodeId, registration } = this.#options
@@ -54,8 +55,8 @@ export class SelfRegistration {
   }
 
   /**
-   * Registers this broker, unless its registration is current. Called with every beat, because the request may be lost.
-   * The request is idempotent.
+   * Registers this broker, unless its registration is current. Called with every heartbeat, because the request may be
+   * lost. The request is idempotent.
    */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
     const { nodeId, member, registration, note } = this.#options

@@ -16,7 +16,8 @@ const stepMs = 100
 /** The maximum number of transfers that one step starts. */
 const stepPartitionsMax = 200
 /**
- * The delay before a transfer is requested again. An immediate retry would only keep the leader from accepting writes.
+ * The delay before a leadership transfer is requested again. A leader accepts no writes during a transfer, so immediate
+ * retries would block writes continuously.
  */
 const transferRetryMs = 1500
 /** The key of the metadata group in `#requestedAt`. */

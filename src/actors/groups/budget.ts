@@ -8,7 +8,10 @@ export class Usage {
   groups = 0
   bytes = 0
   committedPartitions = 0
-  /** The number of members, including invited ones, which have only been told their id. */
+  /**
+   * The number of members, including those that were told their id (MEMBER_ID_REQUIRED) and have not joined with it
+   * yet.
+   */
   members = 0
 
   change (by: Readonly<Usage>, sign: 1 | -1): void {
@@ -21,9 +24,12 @@ export class Usage {
 
 export class Budget {
   readonly config: GroupConfig
-  /** The usage of groups with members or invited members, beyond their committed state. */
+  /** The resources that groups with current or joining members use in memory, in addition to their committed state. */
   readonly live = new Usage()
-  /** The usage of entries that are proposed but not committed. Until the commit, each entry's growth counts in full. */
+  /**
+   * The resources that proposed entries will add once they are committed. Each entry counts in full, even if several of
+   * them add the same offset.
+   */
   readonly undecided = new Usage()
   readonly #saved: { readonly usage: Readonly<Usage> }
 

@@ -1,6 +1,6 @@
 /**
- * The binary ring encoding of offset commits and heartbeats. All other group messages are rare or consist mostly of
- * bytes, so they use MessagePack.
+ * The binary encoding of offset commits and heartbeats in the ring buffers between threads. All other group messages
+ * are rare or consist mostly of bytes, so they use MessagePack.
  */
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'

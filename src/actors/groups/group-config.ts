@@ -19,21 +19,30 @@ export interface GroupConfig {
    */
   readonly newcomerAwaitedMs: number
   readonly groupsMax: number
-  /** The maximum number of members per group. The same limit applies separately to invited members. */
+  /**
+   * The maximum number of members per group. The same limit applies separately to clients that were told their member
+   * id and have not joined with it yet.
+   */
   readonly membersMax: number
-  /** The maximum number of members over all groups, including invited members. */
+  /**
+   * The maximum number of members over all groups, including clients that were told their member id and have not joined
+   * with it yet.
+   */
   readonly allMembersMax: number
   /** The maximum size of all groups together: names, member metadata, assignments, and offsets with their metadata. */
   readonly bytesMax: number
   /**
-   * The maximum size of the log entry for one step of a group: its members with their metadata, an assignment, or an
+   * The maximum size of one log entry of a group, which holds its members with their metadata, an assignment, or an
    * offset commit.
    */
   readonly entryBytesMax: number
   readonly offsetMetadataBytesMax: number
   /** The maximum number of partitions with a committed offset, over all groups. */
   readonly committedPartitionsMax: number
-  /** The maximum number of requests that wait while their groups wait for the log. */
+  /**
+   * The maximum number of requests that are queued because their group has uncommitted log entries. The same limit
+   * applies separately to the offset fetches, and to the offset commits, that wait for transactions.
+   */
   readonly waitingMax: number
   /**
    * How long an empty group without offsets is kept after its last member or commit. For a group with offsets,

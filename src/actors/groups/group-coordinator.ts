@@ -55,7 +55,9 @@ import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './trans
 const clientIdLengthMax = 255
 const expiryCheckMs = 60_000
 const groupTimer: GroupTimer = { kind: 'group-timer' }
-/** The maximum number of groups that expire at once. The next ones follow a second later. */
+/**
+ * The maximum number of groups that one expiry check removes. If it is reached, the next check follows a second later.
+ */
 const expiredMax = 1000
 
 export interface GroupCoordinatorOptions {
@@ -73,12 +75,18 @@ export interface GroupCoordinatorOptions {
   readonly config?: Partial<GroupConfig>
 }
 
-/** A group with members or invited members. All other groups exist only in the table. */
+/**
+ * A group that has members, or clients that were told their member id and are about to join. All other groups exist
+ * only in the table of committed state.
+ */
 interface LiveGroup {
   readonly group: Group
-  /** Whether the group is not in the table yet, so that the live budget counts it. */
+  /**
+   * Whether the group is not in the table of committed state yet. Until it is, `Budget.live` counts it toward the group
+   * limit.
+   */
   isUnsaved: boolean
-  /** The bytes that the group adds to the budget, beyond those that the table counts for it. */
+  /** The number of bytes that the group is charged in `Budget.live`, in addition to the size of its committed state. */
   countedBytes: number
 }
 
@@ -138,8 +146,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Called last, when the replica has lost leadership. The host has already notified the requests that were waiting for
-   * a commit.
+   * Called last, when the replica has lost leadership. The state machine host has already notified the requests that
+   * were waiting for a commit.
    */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
@@ -267,7 +275,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #wait (request: GroupRequest & { readonly groupId: string }, out: Outbox): void {
     if (this.#busy.isFull) return out.tell(request.replyTo, undeliverable(request.correlation, 'mailbox-full'))
-    // Copy the request, because its bytes are borrowed.
+    // Copy the request, because its byte fields point into a buffer that is reused after this call.
     this.#busy.wait(request.groupId, decode(encode(request)))
   }
 
@@ -296,7 +304,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       const live = this.#live.get(deadline.key)
       // The deadline belongs to an offset fetch, and not to a group.
       if (live === undefined) deadline.pass(out, now)
-      // A busy group sets its deadlines again when it resumes.
+      // Skip a group that waits for its entries to be committed. It sets its deadlines again when it resumes.
       else if (!this.#busy.isBusy(deadline.key)) this.#step(live, replies => deadline.pass(replies, now), out, now)
     }
   }
@@ -316,8 +324,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Updates the group's share of the budget. The table holds the members of the last generation, so the group counts as
-   * the larger of its live and stored forms.
+   * Updates the number of bytes that the group is charged. The table of committed state already counts the members of
+   * the last generation, so only the amount by which the current members exceed that is added.
    */
   #count (live: LiveGroup): void {
     const { groupId, protocolType, members } = live.group
@@ -327,7 +335,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     live.countedBytes = bytes
   }
 
-  /** Forgets a live group that has no members. If it ever had a generation, that remains in the table. */
+  /**
+   * Drops the in-memory state of a group that has no members and no pending requests. Its committed state, if any,
+   * remains in the table.
+   */
   #drop (live: LiveGroup): void {
     const { group: { groupId, isUnused }, isUnsaved } = live
     if (!isUnused || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId) || this.#live.get(groupId) !== live) {
@@ -486,7 +497,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #continue (request: ContinueGroup, out: Outbox, now: number): void {
     const { correlation, groupId, changed } = request
     const isNewer = changed.generation > (this.#table.groups.get(groupId)?.changed?.generation ?? -1)
-    // Copy the entry, because its bytes are borrowed.
+    // Copy the entry, because its byte fields point into a buffer that is reused after this call.
     const entries = isNewer ? [{ ...decode<GroupChanged>(encode(changed)), at: this.#options.wallMs(now) }] : []
     this.#decide(entries, (committed, out) => {
       if (!committed) return reject(request, out)

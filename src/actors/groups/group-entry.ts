@@ -6,8 +6,8 @@
 import type { TopicId } from '../../base/domain/ids.ts'
 
 /**
- * Records a new generation before its assignment, a group that became empty, or a restarted static member that took
- * over its old place.
+ * Records a group's generation and members. It is written when a new generation starts (before the assignment is
+ * known), when the group becomes empty, and when a restarted static member replaces its old member id.
  */
 export interface GroupChanged {
   readonly kind: 'group'
@@ -61,7 +61,7 @@ export interface OffsetsStaged {
   readonly at: number
   readonly producerId: number
   readonly epoch: number
-  /** The sequence number of the transaction within its transactional id. */
+  /** The transaction's number, which increases with each transaction of its transactional id. */
   readonly number: number
   readonly topics: OffsetsSaved['topics']
 }

@@ -20,7 +20,10 @@ export class TableGroup {
   readonly offsets: CommittedOffsets
   /** The time of the group's last activity: a new generation or an offset commit. */
   at = 0
-  /** The bytes that the group's names and members add to the usage. */
+  /**
+   * The estimated size of the group's id, protocol type and members in bytes, as counted against the coordinator's
+   * limit.
+   */
   bytes = 0
 
   constructor (usage: Usage) {

@@ -64,7 +64,7 @@ export class Group {
     this.#sync = new Deadline(groupId, (out, now) => this.#endSyncing(out, now))
   }
 
-  /** Whether the group has neither members nor invited members. */
+  /** Whether the group has no members, and no client that was told its member id is still expected to join. */
   get isUnused (): boolean {
     return this.state === 'Empty' && this.members.invited.size === 0
   }
@@ -201,8 +201,9 @@ export class Group {
     const rejection = this.members.check(memberId, request.instanceId)
     if (rejection !== ErrorCode.NONE) return rejectJoin(request, memberId, rejection, out)
     const member = this.members.get(memberId)!
-    // A member that rejoins unchanged has missed a response, or was told of the rebalance twice. But the leader of a
-    // stable group rejoins to trigger a rebalance, because it saw something that changes the assignment.
+    // A member that rejoins with unchanged metadata has missed a response, or was told of the rebalance twice, so it
+    // gets the current generation again. The exception is the leader of a stable group, which rejoins to trigger a
+    // rebalance because it saw something that changes the assignment.
     const isRepeat = member.matches(request) &&
       (this.state === 'CompletingRebalance' || (this.state === 'Stable' && this.members.leader !== memberId))
     if (isRepeat) {
@@ -234,8 +235,9 @@ export class Group {
       return this.#rebalance(out, now)
     }
     this.#save(true, now)
-    // Nothing changes for the other members. A client that cannot be told to skip the assignment must not believe that
-    // it is the leader.
+    // No rebalance is needed. A client that cannot be told to skip the assignment (JoinGroup before version 9) gets the
+    // old leader id. Otherwise it could see itself as the leader, and compute an assignment that the group would
+    // ignore.
     const isLeader = this.members.leader === memberId
     out.tell(
       request.replyTo,
@@ -336,8 +338,8 @@ export class Group {
   }
 
   /**
-   * Starts the next generation with the members that have joined. Static members stay without joining until their
-   * sessions expire.
+   * Starts the next generation with the members that have joined, and removes the dynamic members that have not. A
+   * static member that has not joined stays in the group until its session expires.
    */
   #complete (out: ReplySink, now: number): void {
     this.#initialWaitMs = null
@@ -356,7 +358,8 @@ export class Group {
       this.members.change(member, () => {
         member.assignment = noBytes
       })
-      // An absent static member does not know this generation. Only its session decides how long it keeps its place.
+      // A static member that has not joined gets no response, and no SyncGroup is expected from it. It stays until its
+      // session expires.
       if (member.joining === null) continue
       this.#awaitedSyncs.add(member.memberId)
       this.#respondToJoin(member, member.joining, out)
@@ -520,9 +523,10 @@ export class Group {
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection
     if (generation !== this.generation) return ErrorCode.ILLEGAL_GENERATION
-    // The member has joined this generation but does not know its partitions yet, so its commit belongs to the previous
-    // one. A transactional commit is allowed, because this error is fatal to a producer. The next owner of the
-    // partitions fetches their offsets later, and waits for the transaction.
+    // The member has joined this generation but does not know its partitions yet, so its offsets are for the previous
+    // assignment, and are rejected. A transactional commit is allowed, because REBALANCE_IN_PROGRESS is fatal to a
+    // producer. That is safe: the next owner of the partitions fetches their offsets later, and waits for the
+    // transaction.
     if (this.state === 'CompletingRebalance' && !isTransactional) return ErrorCode.REBALANCE_IN_PROGRESS
     this.#keepSession(memberId, now)
     return ErrorCode.NONE

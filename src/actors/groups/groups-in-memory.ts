@@ -37,7 +37,7 @@ type Move =
   Pick<OffsetCommit, 'kind' | 'groupId' | 'generation' | 'memberId' | 'instanceId' | 'topics'>
 
 export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'table' | 'decisions'> {
-  /** The capacity of each partition. */
+  /** The maximum size in bytes of the groups in one partition of `__consumer_offsets`. */
   readonly partitionBytesMax?: number
   /** Writes a warning to the broker's log. */
   readonly warn: (fields: Readonly<Record<string, unknown>>, text: string) => void
@@ -137,8 +137,9 @@ export class GroupsInMemory implements Actor {
   }
 
   /**
-   * Handles partitions that are unavailable. Groups that still run in memory keep running. If there are none, or the
-   * coordinator has stopped, the groups are reported as lost, because no coordinator would ever run them.
+   * Handles the case that some partitions of `__consumer_offsets` stay unavailable, so that the groups cannot migrate.
+   * If the in-memory coordinator still runs and has groups, nothing changes. Otherwise the migration is reported as
+   * lost, so that the controller recreates the topic.
    */
   #giveUp ({ replyTo, correlation }: HandOverGroups, out: Outbox): void {
     if (this.#coordinator !== undefined && this.#coordinator.groupCount > 0) return

@@ -13,8 +13,8 @@ export interface Caller {
 export const noBytes = new Uint8Array(0)
 
 /**
- * The estimated memory cost of a member, an invited member or a group, excluding its strings and bytes. It makes the
- * byte limit bound many tiny objects too.
+ * The estimated fixed memory cost in bytes of a group, a member or a client that is about to join, excluding strings
+ * and metadata. With this charge, the byte limit also bounds the number of tiny objects.
  */
 export const objectBytes = 512
 /** The estimated memory cost of one protocol of a member, excluding its name and metadata. */
@@ -95,7 +95,7 @@ export class Member {
   }
 }
 
-/** Returns the settings of a JoinGroup, with copies of its borrowed bytes. */
+/** Returns the settings of a JoinGroup. The metadata is copied, because the request's buffer is reused. */
 export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: JoinGroup): JoinSettings {
   return {
     sessionTimeoutMs,

@@ -1,4 +1,7 @@
-/** The membership of a group: its members, its static members by instance id, its invited members, and its leader. */
+/**
+ * The membership of a group: its members, its static members by instance id, its leader, and its invited members, which
+ * were told their id (MEMBER_ID_REQUIRED) and have not joined with it yet.
+ */
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
@@ -13,7 +16,7 @@ export class Membership {
   /** Protocol name → how many members support it. */
   readonly #supporters = new Map<string, number>()
   readonly #invited = new Map<string, Deadline>()
-  /** The invited members that a rebalance waits for. */
+  /** The clients that were told their member id, and that a rebalance still waits for to join with it. */
   readonly #awaited = new Set<string>()
   readonly #usage: Usage
 
@@ -83,7 +86,10 @@ export class Membership {
     return deadline
   }
 
-  /** Stops rebalances from waiting for this invited member. Returns false if they had already stopped. */
+  /**
+   * Stops rebalances from waiting for a client that was told this member id and has not joined. Returns false if they
+   * were not waiting for it.
+   */
   stopAwaiting (memberId: string): boolean {
     return this.#awaited.delete(memberId)
   }
@@ -122,8 +128,8 @@ export class Membership {
   }
 
   /**
-   * If the leader has not joined this rebalance, makes a member that has joined the leader. Returns false if no member
-   * has joined.
+   * Ensures that the leader is a member that has joined this rebalance, by choosing another leader if necessary.
+   * Returns false if no member has joined.
    */
   electJoiningLeader (): boolean {
     if (this.get(this.leader)?.joining) return true
@@ -135,7 +141,9 @@ export class Membership {
     return false
   }
 
-  /** Whether all members have joined the rebalance, and no invited member is awaited. */
+  /**
+   * Whether all members have joined the rebalance, and it waits for no client that has only been told its member id.
+   */
   get haveAllJoined (): boolean {
     if (this.#awaited.size > 0) return false
     for (const member of this) if (member.joining === null) return false

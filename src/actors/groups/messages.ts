@@ -175,7 +175,7 @@ export interface OffsetFetch extends Request {
     readonly groupId: string
     /** The partitions to fetch, or null for all offsets of the group. */
     readonly topics: readonly { readonly id: TopicId, readonly partitions: readonly number[] }[] | null
-    /** Whether the client also named topics that the requester does not know. */
+    /** Whether `topics` is incomplete, because the client also named topics that are not in this broker's metadata. */
     readonly isPartial: boolean
   }[]
   /**
@@ -205,9 +205,9 @@ export interface FetchedGroup {
     }[]
   }[]
   /**
-   * The other topics in which the group has offsets. Filled only if the requester did not know all topics, or some
-   * partition has no offset. If the requester does not know one of these topics, its metadata may be stale, and the
-   * client may have meant that topic.
+   * The topics, other than those in `topics`, in which the group has offsets. Filled only if the request was partial
+   * (`isPartial`), or some requested partition has no offset. If the requesting network actor does not know one of
+   * these ids, its metadata may be stale, and the client may have meant that topic.
    */
   readonly others: readonly TopicId[]
 }
@@ -336,8 +336,9 @@ export interface GroupsDeleted extends Reply {
 export interface HandOverGroups extends Request {
   readonly kind: 'hand-over-groups'
   /**
-   * The actors of all partitions, in order. An empty list means that some partition has long had no leader, and asks
-   * whether the in-memory coordinator is still needed.
+   * The actors of all partitions of `__consumer_offsets`, in order. An empty list means that some partition has long
+   * had no leader on this broker. The coordinator then keeps running if it can and has groups, and otherwise replies
+   * with `isLost`.
    */
   readonly to: readonly ActorId[]
 }

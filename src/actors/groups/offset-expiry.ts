@@ -42,8 +42,8 @@ export class OffsetExpiry {
   }
 
   /**
-   * Returns the group's topics without a commit since `moment`. A group that became empty after `moment` has none,
-   * because its last member may have consumed any topic until it left.
+   * Returns the group's topics without a commit since `moment`. Returns none for a group that is rebalancing, or that
+   * became empty after `moment`, because its last member may have consumed any topic until it left.
    */
   #idle (
     groupId: string,

@@ -1,7 +1,7 @@
 /**
- * Serves fetches of committed offsets. The client may be taking over from a consumer whose transaction is just ending,
- * so a fetch waits for offsets that a transaction has staged. The coordinator waits because most clients cannot retry
- * in this case.
+ * Serves fetches of committed offsets. If an open transaction has offsets for a requested partition, the fetch waits
+ * briefly for it to end, because the client may be taking over from the consumer that runs that transaction. The
+ * coordinator waits instead of returning an error, because most clients cannot retry in this case.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'

@@ -22,7 +22,7 @@ const nothing = new Usage()
 
 /** The size of one offset commit. */
 interface Size {
-  /** The growth of the table. */
+  /** The amounts by which the commit increases the coordinator's resource usage. */
   readonly added: Usage
   /** The size of the log entry. */
   entryBytes: number
@@ -46,7 +46,8 @@ export class OffsetRequests {
     const added = new Usage()
     const size: Size = { added, entryBytes: 0 }
     const group = this.#table.groups.get(groupId)
-    // Staged offsets are stored in addition to the committed ones, so they replace nothing.
+    // The offsets of an open transaction are stored in addition to the committed ones, so they count in full against
+    // the limits.
     const present = transaction === undefined ? group?.offsets : undefined
     const offsetBytes = transaction === undefined ? committedBytes : stagedOffsetBytes
     const errorCodes: number[] = []

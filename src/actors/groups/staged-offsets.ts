@@ -15,8 +15,8 @@ import type { Usage } from './budget.ts'
 import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './group-entry.ts'
 
 /**
- * The maximum number of producers whose last ended transaction is remembered. The oldest is evicted, and the
- * transaction coordinator rejects its late requests.
+ * The maximum number of producers whose last ended transaction is remembered, in order to ignore its late requests.
+ * Beyond that the oldest is evicted, and only the transaction coordinator rejects its late requests.
  */
 const endedMax = 50_000
 /** An ended transaction is also forgotten after this time, which equals the expiry of transactional ids. */
@@ -51,7 +51,7 @@ type SavedGroupOffsets = readonly [
   id: string,
   offsets: ReadonlyArray<readonly [producerId: number, topic: TopicId, offset: SavedOffset]>
 ]
-/** Versions before 0.2 neither write nor read the time. */
+/** A producer's last ended transaction. Versions before 0.2 neither write nor read `at`, the time when it ended. */
 type SavedEnd = readonly [producerId: number, number: number, at?: number]
 export type SavedStaged = readonly [
   transactions: readonly SavedTransaction[],

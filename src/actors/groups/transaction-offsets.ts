@@ -29,8 +29,9 @@ import type { GroupTable } from './group-table.ts'
 import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './messages.ts'
 
 /**
- * The longest time that a commit waits. The transaction coordinator gets a shorter timeout, so that its reply arrives
- * in time.
+ * The longest time that an offset commit waits for the transaction coordinator to confirm this partition as a
+ * participant. The two timeouts below, for routing the request and for the coordinator itself, are shorter so that the
+ * reply arrives in time.
  */
 const heldMsMax = 6000
 const joinTimeoutMs = 5000
@@ -61,8 +62,8 @@ export interface TransactionOffsetsOptions {
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
-   * A request on a connection opened before this monotonic time may already have been retried at an earlier
-   * coordinator.
+   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on a connection opened
+   * before then may be a delayed one, whose retry that coordinator has already served.
    */
   readonly inheritedAtMs: number
   /** The maximum number of commits that wait for transaction coordinators. */
@@ -141,7 +142,8 @@ export class TransactionOffsets {
 
   /** @returns false if the producer has a newer connection, or may have had one to an earlier coordinator */
   #acceptConnection ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
-    // Producers whose commit adds the partition get a new epoch with each transaction, which fences late requests.
+    // If the request has `adds`, the producer gets a new epoch with each transaction. That fences its late requests, so
+    // a connection from before this coordinator took over is acceptable.
     if (connection < (this.#connections.get(producerId) ?? (adds ? 0 : this.#options.inheritedAtMs))) return false
     this.#connections.delete(producerId)
     this.#connections.set(producerId, connection)

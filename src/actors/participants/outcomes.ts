@@ -1,7 +1,7 @@
 /**
- * Finds the outcome of transactions that are open in a partition, including one of `__consumer_offsets`, and whose
- * marker does not arrive. The marker was lost, or the coordinator has forgotten the transaction. The partition does not
- * know the transactional id, so it asks all coordinators about the producer id and epoch.
+ * Finds the outcome of a transaction that stays open in a partition (of a user topic or of `__consumer_offsets`)
+ * because its marker does not arrive. Either the marker was lost, or the coordinator has forgotten the transaction. The
+ * partition does not know the transactional id, so it asks all coordinators about the producer id and epoch.
  *
  * ```
  *  find-outcome --> 16 coordinators --> one knows it: open, committed or aborted
@@ -33,7 +33,10 @@ export interface OpenTransactions {
 interface Search {
   readonly producerId: number
   readonly epoch: number
-  /** See {@link OpenTransactions.openFrom}. The producer may have another transaction open when the replies arrive. */
+  /**
+   * The value of {@link OpenTransactions.openFrom} when the search began. It reveals whether the producer has another
+   * transaction open by the time the replies arrive.
+   */
   readonly first: number
   repliesLeft: number
   isCertain: boolean

@@ -33,8 +33,8 @@ export interface Coordinating {
   /** Called once and first, when the replica has become leader and the table is up to date. */
   led(out: Outbox, now: number): void
   /**
-   * Called last, when the replica has lost leadership. The host has already notified the requests that were waiting for
-   * a commit.
+   * Called last, when the replica has lost leadership. The state machine host has already notified the requests that
+   * were waiting for a commit.
    */
   deposed(out: Outbox): void
   receive(message: Message, out: Outbox, now: number): void
@@ -77,7 +77,10 @@ export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Ent
    *   coordinator may have served the retry of a request that is still delayed on an older connection.
    */
   readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
-  /** The monotonic time when this actor was restarted. If omitted, its log is older than every connection. */
+  /**
+   * The monotonic time when this actor was restarted. Omitted or 0 on its first start, when all log entries are
+   * older than every client connection.
+   */
   readonly restartedAtMs?: number
   /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */
   readonly takes: (message: Message) => boolean
@@ -164,7 +167,10 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     await this.#host.close()
   }
 
-  /** Does nothing, because the host notifies the waiting requests itself, before it applies any later commit. */
+  /**
+   * Does nothing, because the state machine host notifies the waiting requests itself, before it applies any later
+   * commit.
+   */
   deposed (): void {}
 
   advanced (out: Outbox, now: number): void {
@@ -175,8 +181,8 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   /**
-   * Reports when the log starts or stops rejecting writes. Truncation does not count, because a follower that truncates
-   * rejects nothing that it would otherwise accept.
+   * Reports to the metrics when the log starts or stops rejecting writes. The short pause while a follower truncates
+   * its log is not reported, because the follower would accept no writes then anyway.
    */
   #watchLog (): void {
     const { metrics, replica: { log } } = this.#options

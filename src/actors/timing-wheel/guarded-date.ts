@@ -1,13 +1,14 @@
 /**
  * The wall clock, guarded against forward jumps. A jump ahead of more than a minute is accepted only after it has
- * lasted a minute, because the clock may be corrected and an early delivery cannot be undone. Until then the date
- * advances from its old value. A step back is accepted at once, and so is the return from such a step.
+ * lasted a minute, because the clock may be corrected and the early delivery of a delayed message cannot be undone.
+ * Until then the date advances from its old value. A backward jump is accepted immediately, and so is a forward jump
+ * that undoes it within an hour.
  */
 import type { ClockJump } from './messages.ts'
 
 const jumpMsMax = 60_000
 const confirmationMs = 60_000
-/** For this long after a step back, a jump to the original date counts as its correction. */
+/** For this long after the clock has jumped back, a forward jump that undoes it is accepted without waiting. */
 const returnMsMax = 3_600_000
 
 export class GuardedDate {
@@ -16,7 +17,9 @@ export class GuardedDate {
   #dateMs: number
   /** The monotonic time at which `#dateMs` was computed. */
   #at: number | undefined
-  /** While the clock is ahead: the monotonic time of the last reading before the jump. */
+  /**
+   * The monotonic time of the last reading before an unconfirmed forward jump, or undefined if there is no such jump.
+   */
   #aheadSince: number | undefined
   /** The date just before the last step back, and the monotonic time of that step. */
   #left = { dateMs: 0, at: -Infinity }

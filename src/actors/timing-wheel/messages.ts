@@ -9,7 +9,10 @@ import type { Request } from '../../runtime/actor.ts'
 export interface WheelAdd extends Message {
   readonly kind: 'wheel-add'
   readonly owner: ActorId
-  /** Numbers that the owner chooses, and their due times in milliseconds since 1970. Both arrays are borrowed. */
+  /**
+   * Numbers that the owner chooses, and their due times in milliseconds since 1970. The wheel must not keep either
+   * array, because the sender may reuse it.
+   */
   readonly items: readonly number[]
   readonly dueTimes: readonly number[]
 }
@@ -28,15 +31,18 @@ export interface WheelWatch extends Request {
   readonly kind: 'wheel-watch'
 }
 
-/** Tells an owner that items are due. The array is borrowed. */
+/**
+ * Tells an actor that items which it scheduled are due. The receiver must not keep the array after handling the
+ * message.
+ */
 export interface WheelDue extends Message {
   readonly kind: 'wheel-due'
   readonly items: readonly number[]
   /** The wheel's date, in milliseconds since 1970. */
   readonly nowMs: number
   /**
-   * Whether more items may already be due, in any order. If so, further messages follow. The last one has `isPartial`
-   * false and may be empty.
+   * Whether more items may already be due, including ones with earlier due times than these. If so, further messages
+   * follow. The last one has `isPartial` false and may be empty.
    */
   readonly isPartial: boolean
 }

@@ -13,7 +13,10 @@ import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
  * other actors get to run.
  */
 const entriesMax = 10_000
-/** The maximum number of entries with which the wheel shrinks. Shrinking is one step, and takes about as long. */
+/**
+ * The wheel releases unused memory only while it holds at most this many entries. Shrinking cannot be spread over
+ * several turns, and at this size it takes a few milliseconds.
+ */
 const shrinkEntriesMax = 100_000
 /** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
 const checkIntervalMsMax = 1000
@@ -29,13 +32,19 @@ export type TimingWheelMessage = WheelRequest | Tick
 export class TimingWheelActor implements Actor<TimingWheelMessage> {
   readonly #dateMs: (now: number) => number
   readonly #wheel: TimingWheel
-  /** The owners by their number. An element is undefined if the owner has departed or the number is free. */
+  /**
+   * The actors that have scheduled items, indexed by the number that the wheel stores for each. An element is undefined
+   * if its actor has cancelled all its items, or the number is free.
+   */
   readonly #owners: Array<ActorId | undefined> = []
   readonly #numbers = new Map<ActorId, number>()
   readonly #freeNumbers: number[] = []
-  /** The numbers of departed owners whose entries are still in the wheel, and wait for the next sweep. */
+  /**
+   * The numbers of the owners that have cancelled all their items. Their entries stay in the wheel until the next
+   * sweep, so the numbers cannot be reused yet.
+   */
   #departed: number[] = []
-  /** The numbers of departed owners whose entries the current sweep removes. */
+  /** The numbers of the owners whose cancelled entries the current sweep removes. */
   #sweeping: number[] = []
   #sweepFrom = 0
   /**
@@ -131,7 +140,8 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   #sleep (nextMs: number, out: Outbox, now: number): void {
     if (nextMs === Infinity) return
     const delayMs = Math.min(Math.max(0, nextMs), checkIntervalMsMax)
-    // Dates are whole milliseconds, so two timers for the same date may differ by a fraction.
+    // Keep the current timer unless the new one would fire at least 1 ms earlier. Dates are whole milliseconds, so two
+    // timers for the same date may differ by a fraction.
     if (this.#timerAt - (now + delayMs) < 1) return
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timerAt = now + delayMs

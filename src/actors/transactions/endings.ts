@@ -72,7 +72,7 @@ export class Endings {
   readonly #options: EndingsOptions
   /** The participants that lack markers, by topic id and partition. */
   readonly #participants = new Map<string, Participant>()
-  /** The number of participants that lack their marker, by transactional id. */
+  /** For each transactional id, the number of participants that still lack their marker. */
   readonly #left = new Map<string, number>()
   /** The participants that are ready for a request, in round-robin order. */
   readonly #ready = new Set<Participant>()
@@ -90,7 +90,9 @@ export class Endings {
     return this.#left.has(id)
   }
 
-  /** Queues the markers of a transaction whose outcome, given by the row, is committed. */
+  /**
+   * Queues the markers of the row's transaction. Call it once the decision to commit or abort is committed in the log.
+   */
   begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
     const marker = { producerId: writer!.producerId, epoch, number, isCommit, coordinatorTerm: this.#options.term }
     this.#left.set(id, participants.count)

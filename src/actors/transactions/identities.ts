@@ -20,7 +20,8 @@ import type { EndCause, Identity } from './transaction-entry.ts'
 export const epochMax = 2 ** 15 - 2
 
 /**
- * The previous identity, and what superseded it: the end of a transaction, or the producer's request for an identity.
+ * The producer id and epoch that owned the transactional id before the present ones. `by` tells what superseded them:
+ * the end of a transaction, or the producer's own InitProducerId request.
  */
 export interface Previous extends Identity {
   readonly by: EndCause | 'producer'
@@ -30,12 +31,18 @@ export interface Previous extends Identity {
 
 /** The present and previous owner of a transactional id. */
 export interface Owners {
-  /** Null if a new producer id is needed, which the next requester gets. */
+  /**
+   * The producer id and epoch of the present owner. Null if the epochs are exhausted, in which case the next requester
+   * gets a new producer id.
+   */
   readonly identity: Identity | null
   readonly previous: Previous | null
 }
 
-/** The producers that may request an identity. `new` is a new instance, which has no identity yet. */
+/**
+ * The sender of a request: a `new` instance that has no producer id yet, or the holder of the `present` or the
+ * `previous` producer id and epoch.
+ */
 export type Requester = 'new' | 'present' | 'previous'
 /**
  * `older` means that another producer has taken over. `unknown` means that the identity never owned the transactional
@@ -60,7 +67,9 @@ export function ownershipOf (requested: Identity, { identity, previous }: Owners
     : 'unknown'
 }
 
-/** The identities that apply after a step. */
+/**
+ * The present (`next`) and previous producer id and epoch after a producer has initialized or a transaction has ended.
+ */
 export interface Succession {
   /** Null if a new producer id is needed. */
   readonly next: Identity | null

@@ -11,14 +11,14 @@ import type { ProducerGone, TransactionEnded, TransactionEntry } from './transac
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
 
 /**
- * An id's next transaction implies that the last one has ended, so an `ended` entry is written only if none begins
- * within this time.
+ * The delay before an `ended` entry is written. If the transactional id begins another transaction meanwhile, that
+ * implies the end of the last one, and the entry is not needed.
  */
 const endedAfterMs = 1000
 const expiryCheckMs = 60_000
 /**
- * The share of the table's byte limit up to which new ids are accepted. The rest is reserved for participants, so that
- * unused ids cannot keep transactions from beginning.
+ * New transactional ids are accepted only while the table is below this fraction of its byte limit. The rest is
+ * reserved for the partition lists of transactions, so that unused ids cannot keep transactions from beginning.
  */
 const idsShare = 0.75
 /** The maximum number of entries written in one turn. The rest follow within a second. */
@@ -96,7 +96,9 @@ export class Maintenance {
     return isAll
   }
 
-  /** Returns the ids that have neither an unfinished transaction nor a step in flight. */
+  /**
+   * Returns the rows of the transactional ids that have neither an unfinished transaction nor an operation in flight.
+   */
   #idle (): IteratorObject<TransactionRow> {
     const { busy, table } = this.#options
     return table.rows.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))

@@ -22,17 +22,19 @@ export type TransactionState =
 interface FromProducer extends Request, Identity {
   readonly transactionalId: string
   /**
-   * The monotonic time in milliseconds at which the client's connection was opened. A request from a connection older
-   * than the id's newest is late, and must not affect the transaction that is open now. It is 0 in a partition's
-   * request on behalf of a batch, because the partition detects late batches itself.
+   * The monotonic time in milliseconds when the client's connection was opened. If the producer has since used a newer
+   * connection, the request is a delayed one, and must not affect the transaction that is open now. The value is 0 when
+   * a partition sends the request on behalf of a produced batch, because the partition detects delayed batches itself.
    */
   readonly connection: number
 }
 
 /**
- * Requests an identity, which first aborts any open transaction. The reply is {@link ProducerReady}.
+ * Requests a producer id and epoch, as InitProducerId does. Any open transaction is aborted first. The reply is
+ * {@link ProducerReady}.
  *
- * A `producerId` of -1 means a new instance, which fences all others. Otherwise the requester holds that identity.
+ * A `producerId` of -1 means a new instance, which fences all others. Otherwise `producerId` and `epoch` are those that
+ * the requester holds now.
  */
 export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
@@ -111,7 +113,7 @@ export interface DescribedTransaction extends Identity {
   readonly errorCode: number
   readonly state: TransactionState
   readonly timeoutMs: number
-  /** -1 if no transaction is open. */
+  /** The start time of the transaction in milliseconds since 1970, or -1 if none is open or waiting for its markers. */
   readonly startedAt: number
   readonly topics: Participants
 }

@@ -1,6 +1,6 @@
 /**
- * Obtains unused producer ids from the controller. One spare id is kept while the controller is reachable, because the
- * end of a transaction may need it immediately.
+ * Obtains unused producer ids from the controller. One spare id is kept while the controller is reachable, because a
+ * producer whose epochs are exhausted needs a new id as soon as its transaction ends.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
@@ -21,7 +21,10 @@ export class NewProducerIds {
     this.#controller = controller
   }
 
-  /** @returns undefined if no producer id is available yet; {@link onReply} then names this transactional id later */
+  /**
+   * Returns an unused producer id, or undefined if none is available yet. In that case a later call of {@link onReply}
+   * returns this transactional id, so that the caller can try again.
+   */
   take (transactionalId: string, out: Outbox): number | undefined {
     const producerId = this.#ids.pop()
     if (producerId === undefined) this.#waiting.add(transactionalId)

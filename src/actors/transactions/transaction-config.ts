@@ -12,7 +12,10 @@ export interface TransactionConfig {
   readonly participantsMax: number
   /** The maximum size of all ids and their participants; see `TransactionTable.bytes`. */
   readonly bytesMax: number
-  /** The maximum number of requests that wait for others of their id, or for the end of the last transaction. */
+  /**
+   * The maximum number of requests that wait for earlier requests of the same transactional id, or for the markers of
+   * its last transaction.
+   */
   readonly waitingMax: number
   /** The highest epoch that a client gets. */
   readonly epochMax: number

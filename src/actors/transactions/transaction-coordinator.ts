@@ -42,17 +42,20 @@ import { participantBytes, type TransactionRow, type TransactionTable } from './
 import { Maintenance } from './maintenance.ts'
 
 /**
- * How long a request waits for others of its id. Waiting is better than a retriable error, on which many clients
- * abandon the transaction.
+ * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
+ * error, on which many clients abandon the transaction.
  */
 const waitMs = 2000
-/** A partition's request on behalf of a held batch may wait longer. */
+/**
+ * The longest wait that a `join-transaction` request may ask for. A partition may send one while it holds back a
+ * produced batch.
+ */
 const joinWaitMsMax = 4000
-/** The delay before a timed-out transaction is checked again, if a step of its id is in flight. */
+/** The delay before a timed-out transaction is checked again, if its transactional id has an operation in flight. */
 const busyMs = 100
 /**
- * A timer that fires this late means that the process was stalled. Requests sent meanwhile are read only after the
- * timer, so transaction timeouts are extended by the stall plus this time.
+ * A timer that fires at least this late means that the process was stalled. Requests that arrived during the stall are
+ * read only after the timer has fired, so all transaction timeouts are extended by the stall plus this time.
  */
 const stallMs = 1000
 const timer: TransactionTimer = { kind: 'transaction-timer' }
@@ -67,7 +70,10 @@ export interface TransactionCoordinatorOptions {
   readonly network: ActorId
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** A request on a connection opened before this monotonic time may have been retried at an earlier coordinator. */
+  /**
+   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on a connection opened
+   * before then may be a delayed one, whose retry that coordinator has already served.
+   */
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
   readonly limits?: Partial<EndingLimits>
@@ -91,7 +97,9 @@ interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   deadline?: Deadline<Outbox>
 }
 
-/** The joins in flight for the transaction of one id. */
+/**
+ * Counts the uncommitted entries (`steps`) that add partitions to one transaction, and the partitions that they add.
+ */
 interface Joining {
   readonly number: number
   steps: number
@@ -111,8 +119,8 @@ export class TransactionCoordinator {
   readonly #producerIds: NewProducerIds
   readonly #maintenance: Maintenance
   /**
-   * The first waiting request of an id, if it waits for markers or a producer id and not for another step. This and the
-   * following maps are keyed by transactional id.
+   * The request at the head of each transactional id's queue, if it waits for markers or for a producer id instead of a
+   * log entry. This map and the following ones are keyed by transactional id.
    */
   readonly #held = new Map<string, HeldRequest>()
   readonly #joining = new Map<string, Joining>()
@@ -123,7 +131,7 @@ export class TransactionCoordinator {
   #endedCounts = { committed: 0, aborted: 0 }
   /** The number of joining partitions, across all ids, whose entries are not yet applied to the table. */
   #joiningCount = 0
-  /** The time of the manual clock as of which all expired ids were removed. */
+  /** The wall-clock time for which `followDate` last proposed the removal of all expired ids. */
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
@@ -248,7 +256,10 @@ export class TransactionCoordinator {
     return true
   }
 
-  /** Resumes the ids whose steps have completed. Call it after anything that may have committed entries. */
+  /**
+   * Resumes the waiting requests of the transactional ids whose entries have been committed. Call it after anything
+   * that may have committed entries.
+   */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
     this.#maintenance.settle(now)
@@ -280,8 +291,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Returns whether the request only verifies partitions that are already in the open transaction. It need not wait for
-   * joins or an end in flight.
+   * Returns whether the request only verifies partitions that are already in the open transaction. Such a request need
+   * not wait for uncommitted entries that add partitions or end the transaction.
    */
   #isMember (request: ProducerRequest): boolean {
     if (request.kind !== 'join-transaction' || request.adds) return false
@@ -291,8 +302,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Returns whether the request may run alongside the joins in flight. Joins of one transaction do not wait for each
-   * other.
+   * Returns whether the request adds partitions to a transaction to which other requests are already adding partitions.
+   * Such requests do not wait for each other.
    */
   #canRunAlongside ({ request }: HeldRequest): boolean {
     return request.kind === 'join-transaction' && request.adds && this.#joining.has(request.transactionalId)
@@ -368,9 +379,9 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Returns whether the request may be a delayed one from an abandoned connection. Only the connection distinguishes it
-   * from a new request, unless the epoch changes with each transaction. Until this coordinator has heard from the
-   * producer, it cannot know which connections the producer has abandoned.
+   * Returns whether the request may be a delayed one from a connection that the producer has abandoned. Unless the
+   * epoch changes with each transaction, only the age of its connection distinguishes it from a new request. Until this
+   * coordinator has heard from the producer, it distrusts every connection that was opened before `inheritedAtMs`.
    */
   #mayBeLate (request: ProducerRequest, row: TransactionRow | undefined): boolean {
     const isFencedByEpoch = row === undefined || (request.kind === 'end-transaction' && request.raisesEpoch)
@@ -383,7 +394,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Assigns an identity. An open transaction is aborted first, and the last one must have ended in all participants.
+   * Assigns a producer id and epoch. An open transaction is aborted first, and the request waits until all participants
+   * of the last transaction have their marker.
    */
   #initialize (
     held: HeldRequest,
@@ -395,7 +407,7 @@ export class TransactionCoordinator {
     const { request } = held
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
-    // A requester with the previous identity has not learned the present one yet.
+    // A requester with the previous producer id and epoch has not learned the present ones yet, so it is sent those.
     if (requester === 'previous' && row!.identity !== null) {
       return this.#tellConfirmed(request, identified(request, row!.identity!), out)
     }
@@ -458,8 +470,9 @@ export class TransactionCoordinator {
     const missing = participants.without(topics)
     if (missing.length === 0) {
       const reply = joined(request, { number: row.number })
-      // If this coordinator is deposed without knowing it, a partition detects the stale reply by its number. A client
-      // cannot, and would write into the last transaction.
+      // This coordinator may have been deposed without knowing it. A partition (connection 0) detects a stale reply by
+      // the transaction's number. A client cannot, and would write into the last transaction, so its reply waits until
+      // the leadership is confirmed.
       return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
     }
     if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)

@@ -20,13 +20,13 @@ export interface Identity {
 /** The partitions that a transaction writes to, in user topics and in `__consumer_offsets`. */
 export type Participants = ReadonlyArray<readonly [topic: TopicId, partitions: readonly number[]]>
 
-/** Makes this identity the owner of the id, with no transaction. */
+/** Makes this producer id and epoch the owner of the transactional id, with no transaction open. */
 export interface ProducerInitialized extends Identity {
   readonly kind: 'producer'
   readonly id: string
   /**
-   * A requester with this identity gets the present one again, because it may have missed the response. Null if all
-   * earlier identities are fenced.
+   * The producer id and epoch before this entry. A producer that still uses them may have missed the response, so it is
+   * sent the new ones again. Null if all earlier ones are fenced.
    */
   readonly previous: Identity | null
   /** How long a transaction may stay open. */
@@ -52,7 +52,7 @@ export type EndCause =
   'asked' |
   /** The transaction timed out. */
   'timeout' |
-  /** A producer requested an identity. */
+  /** A producer initialized the transactional id (InitProducerId) while the transaction was open. */
   'replaced'
 
 /** Records the final outcome of a transaction. All participants then get a marker. */
@@ -62,9 +62,15 @@ export interface TransactionEnding {
   readonly number: number
   readonly isCommit: boolean
   readonly cause: EndCause
-  /** The epoch in the markers. Their producer id is that of the identity before this entry. */
+  /**
+   * The producer epoch that the markers carry. Their producer id is the one that owned the transactional id before this
+   * entry.
+   */
   readonly markerEpoch: number
-  /** The identity from now on. Null if a new producer id is needed, which the next requester gets. */
+  /**
+   * The producer id and epoch from now on. Null if the epochs are exhausted, in which case the next requester gets a
+   * new producer id.
+   */
   readonly next: Identity | null
   /** As in {@link ProducerInitialized}. */
   readonly previous: Identity | null

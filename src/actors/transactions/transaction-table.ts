@@ -22,7 +22,10 @@ import type {
 /** In `none`, the present identity has not begun a transaction. In `ending`, participants may lack their marker. */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
-/** The estimated sizes of a row without its name and participants, and of one participant. */
+/**
+ * The estimated size in bytes of a row, excluding its transactional id and participants. The next constant is that of
+ * one participant.
+ */
 const rowBytes = 400
 export const participantBytes = 20
 
@@ -175,7 +178,10 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     }
   }
 
-  /** Applies a `producer` entry. If the previous identity is unchanged, it keeps its recorded cause. */
+  /**
+   * Applies a `producer` entry. If the entry repeats the row's previous producer id and epoch, the row keeps its record
+   * of why they were superseded.
+   */
   #initialize (
     row: TransactionRow | undefined,
     { id, producerId, epoch, previous, timeoutMs, at }: ProducerInitialized
@@ -217,7 +223,10 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
     }
   }
 
-  /** Applies an `ending` entry. A transaction without participants can end too, which only advances the identity. */
+  /**
+   * Applies an `ending` entry. If no transaction is open, the entry ends an empty one, which only changes the
+   * producer's epoch or id.
+   */
   #end (row: TransactionRow, { number, isCommit, cause, markerEpoch, next, previous, at }: TransactionEnding): void {
     const isNew = number > row.number
     if (!isNew && (number !== row.number || row.phase !== 'open')) return

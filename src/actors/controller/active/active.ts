@@ -48,7 +48,10 @@ import {
 } from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
 
-/** The maximum number of partitions that move at the same time because a broker is drained or replaced. */
+/**
+ * The controller starts moves of its own (to empty a broker, or to replace or add replicas) only while fewer than this
+ * many partitions are being reassigned.
+ */
 const movesMax = 100
 /** The maximum number of partitions that one check hands over to their preferred leaders. */
 const handOversMax = 20
@@ -85,7 +88,7 @@ export class Active {
   readonly #topicContext: TopicContext
   /** The partitions whose reassignment has completed in this turn. */
   readonly #reassigned = new Map<string, Place>()
-  /** The target configuration that was last requested for the metadata group, as JSON. */
+  /** The voters and learners that the metadata Raft group was last told to change to, as JSON. */
   #wanted = ''
   #now: number
 
@@ -284,8 +287,8 @@ export class Active {
   }
 
   /**
-   * Replies once the records are committed. Without records, it waits for all earlier ones, because the reply may
-   * depend on them.
+   * Replies once the records are committed. If there are no records, the reply waits until all earlier decisions are
+   * committed, because it may depend on them.
    */
   #conclude (
     records: readonly MetadataRecord[],
@@ -328,14 +331,15 @@ export class Active {
 
   // ---- broker liveness
 
-  /** Handles a broker's beat, and unfences the broker if it is ready. */
+  /** Handles a broker's heartbeat, and unfences the broker if it is ready. */
   beat (nodeId: NodeId, beat: Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>, out: Outbox, now: number): void {
     this.#now = now
     this.sessions.beat(nodeId, beat, now)
     if (!beat.ready || this.state.brokers.get(nodeId)?.fenced !== true || !this.#canDecide) return
     this.#options.note({ broker: nodeId }, 'broker is back')
-    // This broker's upgrade may be the last one that the cluster needed, so raise the feature level first. If the
-    // broker were unfenced first, it could become the in-memory group coordinator without having the groups' offsets.
+    // This broker's upgrade may be the last one that the cluster needed, so raise the feature level first. At the old
+    // level, the live broker with the lowest id coordinates all consumer groups in memory. If this broker were unfenced
+    // first, it could take over that role without having the groups' offsets.
     this.#finalize(out)
     this.#commitQuietly([{ kind: 'broker-unfenced', nodeId }], out)
   }
@@ -346,8 +350,8 @@ export class Active {
   }
 
   /**
-   * Whether the broker's session has not expired. Irreversible decisions use only this test, because links go down
-   * briefly now and then.
+   * Whether the broker's session has not expired. Irreversible decisions use this test and ignore the state of the
+   * connection, because connections drop briefly now and then.
    */
   readonly #isReachable = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || !this.sessions.isExpired(nodeId, this.#now)
@@ -432,7 +436,7 @@ export class Active {
     this.#reassigned.clear()
     const records: MetadataRecord[] = []
     for (const place of places) {
-      // A later decision may have changed the target, in which case the reassignment is not complete.
+      // The partition may have been reassigned again since its leader reported completion, so check once more.
       const assignment = this.state.topics.get(place.id)?.partitions[place.partition]
       const leadership = this.#parts.leaders.get(place.id, place.partition)
       if (assignment !== undefined && leadership !== undefined && hasArrived(assignment, leadership)) {

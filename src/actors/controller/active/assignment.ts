@@ -63,8 +63,8 @@ export function assignPartitions (
 }
 
 /**
- * Returns the member that replaces a departing replica, or undefined if no candidate is left. `stay` may include
- * members that are not candidates.
+ * Chooses the broker that replaces a departing replica, and returns its member id, or undefined if no candidate is
+ * left. `stay` lists the replicas that the partition already has, which cannot be chosen and need not be candidates.
  */
 export function chooseReplacement (
   candidates: readonly Candidate[],

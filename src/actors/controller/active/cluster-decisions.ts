@@ -83,7 +83,7 @@ export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state:
   return allowed({ kind: 'feature-finalized', level })
 }
 
-/** Returns a founder that has not registered yet, if there is one. */
+/** Returns an initial voter of the metadata Raft group that has not registered yet, if there is one. */
 function unknownFounder ({ members, brokers }: MetadataState): NodeId | undefined {
   for (const { nodeId, registered } of members.values()) if (!registered && !brokers.has(nodeId)) return nodeId
   return undefined
@@ -91,7 +91,8 @@ function unknownFounder ({ members, brokers }: MetadataState): NodeId | undefine
 
 /**
  * Returns the highest feature level that all brokers support, including those that are down. Returns the current level
- * while a founder has not registered, because its levels are unknown.
+ * while an initial voter of the metadata Raft group has not registered, because the levels that it supports are
+ * unknown.
  */
 export function commonLevel (state: MetadataState): number {
   let level = Infinity

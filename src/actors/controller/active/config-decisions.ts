@@ -80,7 +80,10 @@ function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': ma
     : undefined
 }
 
-/** Brokers below {@link compactionLevel} would wait for more replicas than exist, and reject every write. */
+/**
+ * Returns an error text if `min.insync.replicas` exceeds the number of replicas and the cluster is below
+ * {@link compactionLevel}. Brokers below that level would wait for more replicas than exist, and reject every write.
+ */
 export function insyncProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
   const insync = Number(config['min.insync.replicas'] ?? 1)
   if (insync <= replicas) return undefined

@@ -100,8 +100,9 @@ function freeName (wanted: string, state: MetadataState): string {
 
 /**
  * Returns the records that create `__consumer_offsets` when an existing cluster is raised to the feature level of
- * internal topics. The live broker with the lowest node id holds the groups in memory, so it gets all partitions of the
- * topic. The topic stays closed until that broker has written the groups into it.
+ * internal topics. Until then, the live broker with the lowest node id holds the consumer groups in memory, so it gets
+ * all partitions of the topic. The topic is created closed: it serves no clients until that broker has written the
+ * groups into it.
  */
 export function groupsToCome (level: number, { state, random }: TopicContext): MetadataRecord[] {
   // A cluster without topics has no committed offsets to migrate.
@@ -121,8 +122,9 @@ export function groupsToCome (level: number, { state, random }: TopicContext): M
 }
 
 /**
- * Opens `__consumer_offsets`, or recreates it if the in-memory groups are lost (`isLost`). A late or repeated request
- * finds the topic open and does nothing.
+ * Returns the records that end the migration of in-memory consumer groups: they open `__consumer_offsets` to clients,
+ * or recreate it empty if the groups are lost (`isLost`). A late or repeated request finds the topic open and does
+ * nothing.
  */
 export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, context: TopicContext): MetadataRecord[] {
   const closed = closedGroups(context.state)
@@ -218,8 +220,8 @@ function completed (
 }
 
 /**
- * Puts the member that is the preferred leader of the fewest other partitions first. This spreads the leaderships,
- * which one broker held while it was alone.
+ * Reorders a partition's replicas, so that the first one is the broker that is the preferred leader of the fewest other
+ * partitions. This spreads the leaderships of a topic that was created while the cluster had only one broker.
  */
 function leastLeaderFirst (members: Members, others: readonly Members[]): Members {
   const leads = (member: MemberId): number => others.filter(([leader]) => leader === member).length

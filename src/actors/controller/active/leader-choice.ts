@@ -8,7 +8,10 @@ import { targetOf, type Assignment, type MetadataState, type TopicState } from '
 export interface LeaderContext {
   readonly state: MetadataState
   readonly leaders: LeadersTable
-  /** Whether a member may become a leader: its broker is live, and is neither draining nor shutting down. */
+  /**
+   * Whether a member may become a leader: its broker is live, is not shutting down, and is not being emptied of
+   * replicas (drained).
+   */
   readonly mayLead: (member: MemberId) => boolean
 }
 
@@ -162,7 +165,8 @@ function transferChoice (
   leads: (member: MemberId) => number
 ): Choice {
   if (wanted === noNode) return chooseSuccessor(assignment, leadership, undefined, context, leads)
-  // A node may have two members in this partition while its data folder is replaced. Use the one that stays.
+  // While a broker's data folder is replaced, the partition lists both the old and the new folder as replicas. Use the
+  // one that remains after the reassignment.
   const member = targetOf(assignment).find(member => context.state.nodeOf(member) === wanted)
   return member === undefined
     ? rejection(ErrorCode.REPLICA_NOT_AVAILABLE, `broker ${wanted} holds no replica of the partition`)

@@ -18,7 +18,8 @@ export interface VotersWanted {
 }
 
 /**
- * Returns the target configuration, or undefined while a change is in progress, because changes happen one at a time.
+ * Returns the voters and learners that the metadata Raft group should have. Returns undefined during joint consensus,
+ * because membership changes happen one at a time.
  */
 export function metadataGroup ({ state, configuration, count, isAlive }: VotersWanted): Target | undefined {
   if (isJoint(configuration)) return undefined

@@ -25,7 +25,8 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
   if (leaving.size === 0 || count <= 0) return records
   const loads = candidates.map(candidate => ({ ...candidate }))
   for (const topic of state.topics.values()) {
-    // A closed topic stays on its broker until that broker has written the in-memory groups into it.
+    // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
+    // holds them.
     if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
@@ -114,7 +115,7 @@ function substituteFor (
   loads: readonly Candidate[]
 ): MemberId | undefined {
   const successor = state.memberOf(state.nodeOf(member)!)
-  // The broker has a new data folder. Its replicas go to that folder, and wait for it if it is not live yet.
+  // The broker has a new data folder, so its replicas move to that folder. They are not moved until the broker is live.
   if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
     return present.includes(successor) || !loads.some(candidate => candidate.member === successor)
       ? undefined

@@ -38,8 +38,8 @@ export class ProducerIds {
   }
 
   #give (out: Outbox): void {
-    // Partitions infer from a producer's id whether it may have written to a deleted topic, so a deletion ends the
-    // block.
+    // Partitions assume that only ids reserved before a topic was deleted can have written to it. So after a deletion,
+    // the rest of the current block is skipped, and new producers get ids above that bound.
     if (this.#next < this.#state.producerIdEndAtDeletion) this.#next = this.#end
     const count = Math.min(this.#waiting.length, this.#end - this.#next)
     for (const respond of this.#waiting.splice(0, count)) {

@@ -1,7 +1,7 @@
 /**
- * Builds the records of a partition reassignment. The metadata log holds the target. The partition's leader changes its
- * Raft group to that target by itself (learners, joint consensus). Once the leader reports completion, a second record
- * drops the old replicas.
+ * Builds the records of a partition reassignment. The first record stores the target, which is the list of replicas
+ * that the partition should end up with. The partition's leader changes its Raft group to that list by itself
+ * (learners, joint consensus). Once the leader reports completion, a second record drops the old replicas.
  *
  * ```
  *   1 2 3                                no reassignment
@@ -20,7 +20,10 @@ export interface Place {
   readonly partition: PartitionIndex
 }
 
-/** Returns the record that sets the partition's target to `target`, or undefined if that is its target already. */
+/**
+ * Returns the record that reassigns the partition to the replicas `target`, or undefined if it already has or is moving
+ * to exactly that list.
+ */
 export function moveTo (
   { id, partition }: Place,
   assignment: Assignment,
@@ -53,7 +56,7 @@ export function moveBack (place: Place, assignment: Assignment): PartitionReassi
   return { kind: 'partition-reassigned', ...place, replicas: [...origin, ...removing], adding: [], removing, origin }
 }
 
-/** Returns the record that completes a reassignment, once the voters of the Raft group equal the target. */
+/** Returns the record that completes a reassignment, once the voters of the Raft group are the requested replicas. */
 export function arrive ({ id, partition }: Place, assignment: Assignment): PartitionReassigned {
   return { kind: 'partition-reassigned', id, partition, replicas: targetOf(assignment), adding: [], removing: [] }
 }
@@ -66,8 +69,9 @@ export interface Arrival {
 }
 
 /**
- * Whether the leader has reached the target. The report must be for the current generation of the assignment. An older
- * report may list voters that the group has since changed, for a reassignment that was then cancelled.
+ * Whether the leader's report shows that a reassignment is complete: the voters are the requested replicas, outside
+ * joint consensus. The report must be for the current version (`generation`) of the assignment. An older report may
+ * list voters that the group has since changed, for a reassignment that was then cancelled.
  */
 export function hasArrived (assignment: Assignment, { generation, voters, joint }: Arrival): boolean {
   return assignment.origin !== null && generation === assignment.generation && !joint &&

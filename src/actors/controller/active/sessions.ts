@@ -41,8 +41,8 @@ export class Sessions {
   }
 
   /**
-   * Records the state of the link to a broker. Only a beat extends the session, because a process may be alive while
-   * its controller is not.
+   * Records whether the connection to a broker is up. This does not extend the session. Only a heartbeat does, because
+   * the broker's process may be alive while its controller actor is not.
    */
   link (nodeId: NodeId, up: boolean): void {
     const session = this.#sessions.get(nodeId)

@@ -1,5 +1,6 @@
 /**
- * Assigns the slots of message groups to partitions. Each unassigned slot goes to the partition with the fewest slots.
+ * Assigns a topic's slots to partitions. A slot is a hash bucket of message groups, whose messages must stay in order
+ * and therefore in one partition. Each unassigned slot goes to the partition with the fewest slots.
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
@@ -59,8 +60,8 @@ export function decideSlots (
 }
 
 /**
- * Returns the partition with the fewest slots. Ties are broken from a position that depends on the slot. Otherwise the
- * first message groups of all topics would land on the broker of the first partition.
+ * Returns the partition with the fewest slots. To break ties, the search starts at a partition that depends on the slot
+ * number. Otherwise the first message group of every topic would land on partition 0.
  */
 function fewest (counts: readonly number[], slot: number): number {
   const least = Math.min(...counts)

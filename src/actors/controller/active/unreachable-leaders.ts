@@ -1,8 +1,8 @@
 /**
- * Replaces partition leaders that the active controller cannot reach but their followers can. If only the link between
- * those two brokers is cut, no follower starts an election. Clients cannot be sent to a fenced broker, so another
- * replica must lead. The leader cannot be asked to hand over, so an in-sync replica is told to start an election as if
- * it had been handed the leadership.
+ * Replaces partition leaders that the active controller cannot reach, although their followers can. The controller
+ * fences such a leader's broker, so clients are no longer sent to it, but the followers see no reason for an election.
+ * The leader cannot be asked to hand over, so an in-sync replica is told to start an election as if it had been handed
+ * the leadership.
  *
  * This happens after a grace period. A controller that was paused sees all brokers as silent when it wakes, and hears
  * from them, or from its successor, a moment later.
@@ -12,8 +12,8 @@ import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /**
- * How long a broker must have been fenced in the committed log, and the interval between attempts. An election takes
- * less time.
+ * How long a broker's fencing must have been committed before its leaders are replaced. It is also the interval between
+ * attempts, and is long enough for an election to finish.
  */
 const graceMs = 2000
 

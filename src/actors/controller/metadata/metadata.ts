@@ -45,7 +45,10 @@ export class Metadata implements StateMachine<MetadataRecord> {
     return packState(this.state.tables(), this.held())
   }
 
-  /** Adapts another broker's snapshot, whose list of held partitions does not describe the files here. */
+  /**
+   * Adapts a snapshot received from another broker. Its list of partitions with local files describes that broker, so
+   * this broker's own list replaces it.
+   */
   adopt ([topics, rest]: PackedState): PackedState {
     return [topics, rest, this.held()]
   }

@@ -53,12 +53,12 @@ export interface TopicConfigChanged {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** A reassignment starts, changes its target or completes. The record holds the partition's whole new assignment. */
+/** Starts, changes or completes a reassignment. The record holds the partition's whole new assignment. */
 export interface PartitionReassigned {
   readonly kind: 'partition-reassigned'
   readonly id: TopicId
   readonly partition: PartitionIndex
-  /** The target replicas, followed by those being removed. */
+  /** The replicas that the partition will have after the reassignment, followed by those being removed. */
   readonly replicas: Members
   readonly adding: Members
   /** The replicas that are removed once the others have caught up. */
@@ -105,7 +105,9 @@ export interface BrokerConfigChanged {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** Assigns message group slots to partitions, for as long as the topic exists. Since feature level 6. */
+/**
+ * Assigns slots (hash buckets of message groups) to partitions, for as long as the topic exists. Since feature level 6.
+ */
 export interface SlotsTaken {
   readonly kind: 'slots-taken'
   readonly id: TopicId

@@ -4,7 +4,7 @@ import type { SlotTable } from '../../../base/domain/message-slots.ts'
 import type { Members } from './record.ts'
 import type { Assignment, MetadataTables, TopicState } from './state.ts'
 
-/** The partitions of a broker, by topic. */
+/** The partitions that may have files on a broker, by topic. */
 export type Held = ReadonlyArray<readonly [TopicId, readonly number[]]>
 
 type PackedAssignment = readonly [

@@ -19,13 +19,19 @@ import type {
   TopicCreated
 } from './record.ts'
 
-/** The replicas of one partition. An assignment is replaced and never modified, because two states share it. */
+/**
+ * The replicas of one partition. An assignment is replaced and never modified, because the committed state shares it
+ * with the active controller's copy.
+ */
 export interface Assignment {
   /** The replicas at the partition's creation, which were the first voters of its Raft group. */
   readonly initial: Members
   /** The members of `initial` that have left since. If they return, they start with an empty log. */
   readonly departed: Members
-  /** The target replicas, preferred leader first, followed by those being removed. */
+  /**
+   * The replicas that the partition has once any reassignment is complete, preferred leader first, followed by those
+   * being removed.
+   */
   readonly replicas: Members
   readonly adding: Members
   readonly removing: Members
@@ -42,7 +48,9 @@ export interface TopicState {
   /** Whether the settings have been changed since the topic was created. */
   configured: boolean
   readonly partitions: Assignment[]
-  /** The partition of each message group slot. Undefined until a message group has had a message. */
+  /**
+   * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
+   */
   slots?: SlotTable | undefined
 }
 
@@ -55,11 +63,11 @@ export interface BrokerState extends BrokerRegistration {
   readonly draining: boolean
 }
 
-/** A data folder that a broker has or had. */
+/** A Raft member, which is one data folder of a broker. A broker that gets a new data folder becomes a new member. */
 export interface MemberState {
   readonly nodeId: NodeId
   readonly directoryId: string
-  /** False for a founder that has no registration in the log yet. */
+  /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
 }
 
@@ -75,7 +83,10 @@ export interface MetadataTables {
   readonly brokerConfigs?: BrokerConfigs
 }
 
-/** The load of one member by target assignment: replicas being added count, and those being removed do not. */
+/**
+ * The load of one member once all reassignments are complete: replicas being added count, and those being removed do
+ * not.
+ */
 export interface Load {
   readonly replicas: number
   /** The number of partitions whose preferred leader is this member. */
@@ -110,7 +121,7 @@ export class MetadataState {
    */
   producerIdEndAtDeletion = 0
   featureLevel = firstFeatureLevel
-  /** Is replaced and never modified, because two states share it. */
+  /** The stored broker settings. The object is replaced and never modified, because clones of this state share it. */
   brokerConfigs: BrokerConfigs = {}
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
@@ -125,7 +136,10 @@ export class MetadataState {
     }
   }
 
-  /** Returns the tables for a snapshot. Their contents are borrowed, and change with the state. */
+  /**
+   * Returns the tables for a snapshot. They are not deep copies, so their contents change when later records are
+   * applied.
+   */
   tables (): MetadataTables {
     const { topics, brokers, members, producerIdEnd, featureLevel, brokerConfigs } = this
     return {
@@ -216,7 +230,7 @@ export class MetadataState {
     return this.#loads.get(member) ?? noLoad
   }
 
-  /** Returns the members that are in the target assignment of some partition. */
+  /** Returns the members that will hold at least one replica once all reassignments are complete. */
   loadedMembers (): IterableIterator<MemberId> {
     return this.#loads.keys()
   }
@@ -441,7 +455,7 @@ export class MetadataState {
   }
 }
 
-/** Returns the partition's target replicas, preferred leader first. These hold it once any reassignment is complete. */
+/** Returns the replicas that the partition has once any reassignment is complete, preferred leader first. */
 export function targetOf ({ replicas, removing }: Assignment): Members {
   return removing.length === 0 ? replicas : replicas.filter(member => !removing.includes(member))
 }
