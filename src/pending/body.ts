@@ -21,7 +21,7 @@ const twoTo32 = 2 ** 32
 export const createdHeader = 'ringmq-created-at'
 /** A delivered message that is delayed again already has this header, which is then replaced. */
 export const createdName = new TextEncoder().encode(createdHeader)
-/** The size of the header's name and value with their lengths. A timestamp has 13 digits until the year 2286. */
+/** The maximum size of the `ringmq-created-at` header: its name, a value of up to 16 digits, and their lengths. */
 const createdBytesMax = 1 + createdName.length + 1 + 16
 
 function uint32At (bytes: Uint8Array, at: number): number {

@@ -27,7 +27,7 @@ export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.inclu
 
 export class DelayedBatch {
   readonly #entries: EntryWriter
-  /** The default terms, which apply to delayed messages. */
+  /** The default parser of record headers, which reads the headers that delay a message. */
   readonly schedule = new Schedule()
   readonly #header = new Header()
   readonly #parts = new RecordParts()

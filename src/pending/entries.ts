@@ -27,7 +27,7 @@ import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidde
 
 /** The entries take effect only together with the next batch, and only if that batch has the same term. */
 export const joinedFlag = 1
-/** The rows take effect at the marker that commits their producer's transaction. */
+/** The flag of messages that were put in a transaction. They become pending only when its commit marker is applied. */
 export const transactionFlag = 2
 
 /** The bits that say which columns a `change` sets. */
@@ -48,7 +48,7 @@ export interface JobColumns extends Columns {
   /** The time to run: how long a worker may hold the job without extending it. */
   readonly ttrMs: number
   readonly tube: string
-  /** Attempts that ended by the TTR or a lost worker; 0 by default, at most {@link crashesMax}. */
+  /** The number of attempts that ended by TTR expiry or a lost worker; 0 by default, at most {@link crashesMax}. */
   readonly crashes?: number
 }
 

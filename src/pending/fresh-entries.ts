@@ -15,7 +15,7 @@ import { batchHeaderBytes, isControl, lastOffsetDeltaOf, stamp } from '../record
 import { isEntry, isJoined, withoutBodies } from './entries.ts'
 import type { PendingStore } from './store.ts'
 
-/** Limits the cached entries that wait for their commit. Above it, the cache is cleared and the log is read instead. */
+/** The maximum number of cached bytes. Above it, the cache is cleared and the store reads the log instead. */
 const keptBytesMax = 1 << 19
 
 interface Kept {
@@ -31,7 +31,7 @@ export class FreshEntries {
   #end: number
   #kept: Kept[] = []
   #bytes = 0
-  /** Whether the last batch may be joined to the next one. */
+  /** Whether the last batch may hold entries that take effect only with the next batch, whose header is then cached. */
   #isJoined = true
 
   /** @param end  the log end offset */
@@ -80,7 +80,7 @@ export class FreshEntries {
       this.#bytes -= bytes.length
     }
     this.#kept.splice(0, count)
-    // A store that is reset after a truncation must read the log up to this offset.
+    // The applied batches have left the cache, so a store that is reset later must read them from the log.
     this.#from = Math.min(end, this.#end)
     store.passOver(this.#from)
     return true

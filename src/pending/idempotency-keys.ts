@@ -11,7 +11,10 @@
  */
 const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
 const unitBytes = 16
-/** A place is `record * sizesMax + units`. Place 0 means that the row has no key. */
+/**
+ * A row's key is located by one number, `record index * sizesMax + record size in 16-byte units`. The number 0 means
+ * that the row has no key.
+ */
 const sizesMax = 32
 const recordsMin = 16
 const tableBits = 8
@@ -21,7 +24,9 @@ interface Slab {
   memory: Buffer
   count: number
 }
-/** Each chain is its first row + 1, or 0. */
+/**
+ * A hash table with chaining. Each element of `chains` is the number of the chain's first row plus 1, or 0 if empty.
+ */
 interface Table {
   chains: Uint32Array
   count: number

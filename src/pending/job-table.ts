@@ -14,7 +14,7 @@ export interface JobArrays {
   readonly tubes: Uint32Array
   readonly attempts: Uint16Array
 }
-/** The bytes per row in all {@link JobArrays} together. */
+/** The number of bytes that one row takes in all {@link JobArrays} together. */
 export const jobArrayBytes = 26
 
 const attemptsMax = 0xffff
@@ -112,7 +112,7 @@ export class JobTable {
     this.#tubesByName.delete(tube.name)
   }
 
-  /** The table must be new, so that each tube gets its index as its number. */
+  /** Registers the tubes of a snapshot. The table must be empty, so that each tube's number is its index in `names`. */
   beginLoad (names: readonly string[]): void {
     for (const name of names) this.#addTube(name)
   }

@@ -44,7 +44,7 @@ export class OffsetTable {
     return this.#count
   }
 
-  /** Returns -1 for an offset that is not there. */
+  /** Returns the number that is stored for an offset, or -1 if there is none. */
   find (offset: number): number {
     const hashed = hash(offset)
     const { slots } = this.#pageOf(hashed)

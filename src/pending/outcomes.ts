@@ -30,13 +30,16 @@ export class Outcomes {
     return slot === -1 ? undefined : this.#outcomes[slot]
   }
 
-  /** Returns the offset at which the row's message was delivered, or -1 if it was not delivered or was evicted. */
+  /**
+   * Returns the offset at which the row's message was delivered, or -1 if it was not delivered or its outcome was
+   * evicted. For a job, it returns the token of the request that ended it.
+   */
   offsetOf (id: number): number {
     const slot = this.#byId.find(id)
     return slot === -1 ? -1 : this.#offsets[slot]!
   }
 
-  /** @param offset  the offset at which the message was delivered, or -1 */
+  /** @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it */
   add (id: number, outcome: number, offset: number): void {
     // A row can end twice when part of the log is replayed again.
     const known = this.#byId.find(id)

@@ -20,7 +20,7 @@ import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'
 
-/** The row numbers that one step examines, which takes a few milliseconds. */
+/** The maximum number of rows that one step examines. That many take a few milliseconds. */
 const stepRows = 8192
 const stepOutcomes = 32_768
 const headNumbers = 4
@@ -123,7 +123,9 @@ export class RowsWriter {
     return end === this.#capacity
   }
 
-  /** Returns the file's content, which is valid from the store's current end on. */
+  /**
+   * Returns the file's content. A store loaded from it is correct once it has replayed up to this store's current end.
+   */
   finish (): Uint8Array {
     const { outcomes } = this.#store
     const { count } = outcomes

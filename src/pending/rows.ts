@@ -36,13 +36,13 @@ const sizeMin = 64
 export const shrinkLimits = {
   /** A table with at most this capacity in rows is never shrunk. */
   keptSizeMax: 4096,
-  /** The rows that one step moves, which takes a few milliseconds. */
+  /** The maximum number of rows that one step renumbers. That many take a few milliseconds. */
   stepMoves: 16_384
 }
 /** A table shrinks when its capacity exceeds its row count by this factor. */
 const sparseRatio = 8
 
-/** A component that refers to rows by number, and therefore takes part in compaction. */
+/** A component that refers to rows by number, and so must be asked and told when {@link Rows.compact} renumbers one. */
 export interface RowMover {
   canMove(row: number): boolean
   /** Called when the row has moved to `to`. `from` is now free. */
@@ -298,7 +298,7 @@ export class Rows {
     return moves
   }
 
-  /** Leaves the free list inconsistent, so the caller must rebuild it. */
+  /** Gives a row the free number `to`. This leaves the free list inconsistent, so the caller must rebuild it. */
   #move (from: number, to: number): void {
     const [id, columns, place] = [this.id(from), this.columns(from), this.place(from)]
     this.remove(from)
@@ -355,7 +355,7 @@ export class Rows {
     this.#rare.delete(row)
   }
 
-  /** The OS allocates untouched pages lazily, so doubling the capacity costs only address space at first. */
+  /** Reallocates the columns for `size` rows. The OS maps pages lazily, so unused capacity costs only address space. */
   #resize (size: number): void {
     const copied = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
       to.set(from.subarray(0, size))

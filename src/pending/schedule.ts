@@ -53,7 +53,7 @@ export interface Terms {
   take(header: Header, nowMs: number): boolean
 }
 
-/** The terms of a message that may be delayed. */
+/** Parses the headers that delay a message into its due time and idempotency key. */
 export class Schedule implements Terms {
   readonly state = RowState.waiting
   /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
@@ -61,9 +61,9 @@ export class Schedule implements Terms {
   idempotencyKey = ''
   problem: AppendProblem = AppendProblem.none
   /**
-   * Set while the wall clock has jumped ahead of the time that deliveries use (`dateMs`). The jump is accepted after
-   * `leftMs`. A shorter delay counts from `dateMs`, or it would last until the jump is accepted. A longer delay counts
-   * from the wall clock, or it would end early once the jump is accepted.
+   * Set after the wall clock has jumped forward, while deliveries still follow the time from before the jump
+   * (`dateMs`). They switch to the wall clock in `leftMs`. A delay shorter than `leftMs` counts from `dateMs`, or it
+   * would last until the switch. A longer delay counts from the wall clock, or it would end early after the switch.
    */
   clockJump: { readonly dateMs: number, readonly leftMs: number } | undefined
 

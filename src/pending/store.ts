@@ -76,8 +76,8 @@ export class PendingStore {
   }
 
   /**
-   * The latest offset at which a replay can start: not between joined entries and their batch, nor inside a
-   * transaction.
+   * The latest offset at which a replay can start. It is never inside an open transaction that has put rows, or between
+   * a batch of entries and the following batch that they take effect with.
    */
   get settledEnd (): number {
     let end = this.#joined?.offset ?? this.#end
@@ -110,7 +110,7 @@ export class PendingStore {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
-      // Joined entries belong to the producer of the batch that follows them.
+      // Entries that waited for this batch take their producer id and base offset from it.
       if (joined.term === term && !(joined.type === ControlType.put && isGap(batches, at))) {
         this.#take(
           joined.type,

@@ -20,7 +20,7 @@ import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts
 import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
-/** Limits the bodies in one response. A larger body is returned alone. */
+/** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
 export const claimJobsMax = 1000
 /** The longest wait. The worker must then claim again, so that jobs do not go to workers that are gone. */
@@ -39,7 +39,9 @@ interface Claim {
   isEnded: boolean
   /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean
-  /** The row that the claim waits for while that row is being relocated. */
+  /**
+   * The row of the next job in order, if the claim waits until that job's body has been copied out of an old segment.
+   */
   awaitedRow?: number
   timer: TimerId | undefined
 }
@@ -112,7 +114,7 @@ export class Claims {
     this.#byToken.set(token, claim)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) {
-      // If the next job is busy, retry the claim when the job is free.
+      // If the next job has a log entry in flight, retry the claim after that entry is applied.
       const row = this.#options.tubes().best(tubes)
       if (!this.#options.busy.has(row)) return this.#settle(claim, out)
       this.#forget(claim)
@@ -199,7 +201,8 @@ export class Claims {
   #isFull (names: readonly string[]): boolean {
     const { reservations, jobLimits: { claimsMax, reservationsMax, tubesMax } } = this.#options
     if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
-    // A claim creates the tubes that it names. Its limit is higher, so that workers can wait while puts are at theirs.
+    // A claim creates the tubes that it names. Claims may exceed the tube limit by half, so that workers can still wait
+    // for jobs when puts have reached that limit.
     const tubes = this.#options.tubes()
     return tubes.count + names.length > 1.5 * tubesMax && names.some(name => tubes.find(name) === undefined)
   }
@@ -268,8 +271,8 @@ export class Claims {
   }
 
   /**
-   * Returns the next job for a claim, or -1 if there is none. If the next job is being relocated, it also returns -1
-   * and the claim waits for that job, to preserve the order.
+   * Returns the row of the next job for a claim, or -1 if there is none. If that job's body is being copied out of an
+   * old segment, it also returns -1 and the claim waits for the job, to preserve the order.
    */
   #best (claim: Claim, out: Outbox): number {
     const { busy, tubes } = this.#options
@@ -341,7 +344,7 @@ export class Claims {
     this.#forget(claim)
     if (claim.isAbandoned) reservations.abandon(request.token, 'postponed')
     else if (jobs.length > 0) {
-      // The first jobs may have been committed long before the last ones.
+      // Restart the TTR of all jobs, because the first reservations may have been committed long before the last ones.
       reservations.restart(request.token, deadlineOf)
       return this.#respond(request, ErrorCode.NONE, jobs, out)
     }

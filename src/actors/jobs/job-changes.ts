@@ -27,7 +27,7 @@ export interface JobChangesOptions extends JobParts {
   readonly featureLevel: () => number
 }
 
-/** Each method takes a row that is not busy, and keeps it busy until its entry is committed. */
+/** Each method takes a job that has no log entry in flight, and marks it busy until the new entry is committed. */
 export class JobChanges {
   readonly #options: JobChangesOptions
 
@@ -112,7 +112,7 @@ export class JobChanges {
     const rows = this.#options.rows()
     if (rows.state(row) !== RowState.buried) return 0
     change.attempts = 0
-    // A job with crashes proves that the cluster has the feature level for them.
+    // `crashes` is written only if it is above 0, which proves that the cluster's feature level supports the field.
     if (rows.jobs!.crashes(row) > 0) change.crashes = 0
     return rows.jobs!.attempts(row)
   }

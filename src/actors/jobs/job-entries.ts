@@ -12,7 +12,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows, RowFree } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 
-/** Limits the bodies in a batch of new jobs, because brokers send each other at most 32 MiB at once. */
+/** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
 export const putBytesMax = 24 << 20
 
 export class JobEntries {

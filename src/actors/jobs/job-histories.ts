@@ -1,7 +1,7 @@
 /** Per-job statistics since this replica became the leader. The least recently changed ones are evicted. */
 export interface JobHistory {
   delayMs: number
-  /** Reservations that `attempts` no longer counts: those before a kick, and postponed ones. */
+  /** The number of reservations that `attempts` no longer counts, because a kick reset it or the job was postponed. */
   earlierAttempts: number
   timeouts: number
   releases: number

@@ -8,7 +8,7 @@ export interface JobLimits {
   readonly reservationsMax: number
   /** Statistics are kept for at least this many jobs. */
   readonly historiesMax: number
-  /** The maximum total size of idempotency keys. They are part of each rows file, which is built in memory. */
+  /** The maximum total size of idempotency keys. Each snapshot of the jobs holds them all, and is built in memory. */
   readonly idempotencyKeysBytesMax: number
   /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number

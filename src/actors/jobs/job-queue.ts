@@ -51,7 +51,7 @@ import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
-/** The rows that a new leader sorts into their tubes per turn. */
+/** The maximum number of jobs that a new leader sorts into their tubes in one event loop turn. */
 const rowsPerTurn = 65_536
 /** The maximum number of jobs that are kicked per turn. */
 const kicksPerTurn = 8192
@@ -288,7 +288,8 @@ export class JobQueue {
     const read = (): void => this.#confirm(out, () => {
       this.#views.respond(request, this.#now, this.#dateMs, out, reply => this.#respond(request, reply, out))
     })
-    // A job with an entry in flight is missing from the order of its state, although nothing is committed yet.
+    // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
+    // reflect an uncommitted change.
     const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
     const row = byState ? this.#tubes.find(request.tube)?.lastPicked(request.state) ?? -1 : -1
     if (this.#busy.has(row)) this.#busy.wait(row, read)
@@ -378,7 +379,7 @@ export class JobQueue {
 
   #beginKick (request: KickJobs, out: Outbox): void {
     const tube = this.#tubes.find(request.tube)
-    // Whether a job is buried depends on the entries in flight.
+    // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     if (this.#busy.has(row)) this.#busy.wait(row, () => this.#beginKick(request, out))
     else this.#kick({ request, count: 0, from: tube?.counts.buried === 0 ? 'delayed' : 'buried' }, out)
@@ -457,7 +458,7 @@ export class JobQueue {
     reject(request, errorCode, out)
   }
 
-  /** Takes a busy job out of its tube's order until the job is free, so that it is not picked. */
+  /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */
   #setAside (row: number): void {
     this.#tubes.pick(row)
     this.#busy.wait(row, (outcome, out) => {
@@ -491,7 +492,9 @@ export class JobQueue {
     this.#tubes.drop(tube)
   }
 
-  /** Whether the store may renumber a row that is not busy, which requires that only its tube refers to it. */
+  /**
+   * Whether the store may give a job another row number. It may if only its tube's heap refers to the job by number.
+   */
   canMove (row: number): boolean {
     if (!this.#isReady) return this.#placedEnd === 0
     return this.#tubes.isInOrder(row) && !this.#views.isReading
@@ -584,7 +587,8 @@ export class JobQueue {
       next !== undefined && next.rank <= this.#now && left-- > 0;
       next = this.#reservations.next
     ) {
-      // A job that is being finished or relocated, or whose claim has no response yet, is checked again soon.
+      // Put off the deadline first, so that the reservation is checked again soon if it cannot be ended now: the job
+      // may have a log entry in flight, or its claim may have no response yet.
       this.#reservations.extend(next, this.#now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }

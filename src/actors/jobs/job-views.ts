@@ -10,15 +10,18 @@ import type { JobParts } from './job-parts.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
-/** An edge (a source of {@link UseTubes}) that has sent no report for this long is considered gone. */
+/** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
 const edgeMsMax = 60_000
 /** The limits of one response. */
 const foundMax = 1000
 const foundBytesMax = 1 << 20
-/** The reservations that one request scans. All tubes share one heap, so finding those of one tube can take long. */
+/**
+ * The maximum number of reservations that one request scans. All tubes share one heap, so finding the reservations of
+ * one tube could otherwise take long.
+ */
 const reservationsMax = 100_000
 
-/** The ready jobs that are examined to find each tube's oldest one: per response, and per tube. */
+/** The maximum number of ready jobs examined to find each tube's oldest one: per response, and (below) per tube. */
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
@@ -28,7 +31,7 @@ export interface JobViewsOptions extends JobParts {
 
 export class JobViews {
   readonly #options: JobViewsOptions
-  /** The last report of each edge, and when it arrived. */
+  /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
   readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
   #readings = 0
 
@@ -41,7 +44,7 @@ export class JobViews {
     return this.#readings > 0
   }
 
-  /** Resets the state for a new leader's tubes. The edges report again which tubes they use. */
+  /** Resets the state when this replica becomes the leader. The client-facing actors report their tubes again. */
   begin (): void {
     this.#edges.clear()
     this.#readings = 0

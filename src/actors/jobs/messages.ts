@@ -11,7 +11,7 @@ import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 
-/** beanstalkd's limit. */
+/** The longest time to run (TTR) that a job may have. The limit is the same as beanstalkd's. */
 export const ttrMsMax = 1000 * (2 ** 32 - 1)
 /** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */
 export const idempotencyKeyBytesMax = 255
@@ -74,7 +74,7 @@ export interface ClaimedJob {
   readonly ttrMs: number
   /** How often the job was reserved, including this time, since it was put or last kicked while buried. */
   readonly attempts: number
-  /** How many of the attempts ended by the TTR or a lost worker. Leaders of earlier versions omit it. */
+  /** The number of attempts that ended because the TTR expired or the worker was lost. Older leaders omit it. */
   readonly crashes?: number
   /** The bytes are borrowed. */
   readonly body: Uint8Array
@@ -106,7 +106,7 @@ export interface FinishJob extends Request {
   readonly delayMs: number
   /** The new priority, or -1 to keep the current one. */
   readonly priority: number
-  /** Whether a reserved job that becomes ready gets its attempt back. */
+  /** Whether the released reservation is left out of the job's `attempts`. It applies only if `to` is `ready`. */
   readonly postpone?: boolean
 }
 /** Restarts the TTR of a reservation. The response is {@link JobDone}. */
@@ -120,7 +120,7 @@ export interface JobDone extends Reply {
   readonly errorCode: number
   /** False if the job is gone or not in the required state, in which case nothing has changed. */
   readonly isDone: boolean
-  /** Whether an earlier request with the same token has already done it. */
+  /** Whether an earlier request with the same token had already made the change, so that this one was a retry. */
   readonly isRepeated: boolean
 }
 
@@ -153,7 +153,10 @@ export interface JobsKicked extends Reply {
   readonly count: number
 }
 
-/** Finds a job by its id, or the jobs of a tube that will leave a state first. The response is {@link JobFound}. */
+/**
+ * Finds a job by its id, or lists a tube's jobs in one state, starting with the next to leave that state. The response
+ * is {@link JobFound}.
+ */
 export interface FindJob extends Request {
   readonly kind: 'find-job'
   /** The job's id, or 0 to search by tube and state. */
@@ -183,7 +186,10 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
    * passed.
    */
   readonly remainingMs: number
-  /** The total number of reservations. Those before a kick are known only if they happened under this leader. */
+  /**
+   * The total number of times that the job was reserved. Reservations that were postponed, or came before a kick out of
+   * the buried state, are counted only if that happened under this leader.
+   */
   readonly reserves: number
   /** This count and the next three start when this replica becomes the leader. */
   readonly timeouts: number
@@ -230,7 +236,7 @@ export interface TubeCounts {
   readonly oldestReadyMs: number
   /** The number of claims that wait for this tube. */
   readonly waiting: number
-  /** The connections that use or watch the tube, as reported by {@link UseTubes}. */
+  /** The numbers of connections that use the tube and that watch it, as reported by {@link UseTubes}. */
   readonly using: number
   readonly watching: number
   /** This count and the next three start when this replica becomes the leader. */
@@ -250,7 +256,7 @@ export interface TubeCounts {
  */
 export interface UseTubes extends Message {
   readonly kind: 'use-tubes'
-  /** The id of the edge, which differs in each incarnation. */
+  /** The id of the reporting actor. It changes each time that actor restarts. */
   readonly from: ActorId
   readonly tubes: ReadonlyArray<readonly [name: string, using: number, watching: number]>
 }

@@ -13,7 +13,7 @@ import { putBytesMax } from './job-entries.ts'
 import type { JobParts } from './job-parts.ts'
 import type { NewJob, PauseTube, PutJobs } from './messages.ts'
 
-/** The due time that is stored for a job that is ready at once, so that no clock jump can delay it. */
+/** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
 export const atOnce = 0
 /** The approximate size of a job's entry without its body, tube and idempotency key. */
 const entryBytes = 64
@@ -54,7 +54,7 @@ export class NewJobs {
   #inFlight: PutInFlight[] = []
   /** The number of new jobs that the store has not applied yet. */
   #count = 0
-  /** An upper bound for the number of tubes that those jobs create. */
+  /** An upper bound on the number of tubes that the new jobs create which the store has not applied yet. */
   #tubes = 0
   /** The size of all puts that are not committed, including those that wait for another one. */
   #bytes = 0
@@ -174,7 +174,7 @@ export class NewJobs {
     this.#bytes += times * bytes
   }
 
-  /** Puts the row of a tube's pause. */
+  /** Adds the entry that pauses a tube to this turn's batch. A pause is stored like a job without a body. */
   putPause (id: number, request: PauseTube, dateMs: number): void {
     const { tube, pauseMs } = request
     this.#options.entries.put(
@@ -196,7 +196,10 @@ export class NewJobs {
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }
 
-  /** Returns a function to wait with if one of the jobs' idempotency keys has an entry in flight. */
+  /**
+   * If a job with one of these idempotency keys has a log entry in flight, returns a function that registers a callback
+   * for when that entry is applied. Otherwise returns undefined.
+   */
   #waitingFor (jobs: readonly NewJob[]): ((again: () => void) => void) | undefined {
     const { busy, store } = this.#options
     // Search from the end: once the last key is free, the earlier ones are free too.

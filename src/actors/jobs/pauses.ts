@@ -42,7 +42,7 @@ export class Pauses {
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     if (!replica.canAppend) return fail(request, out)
     const committed = (): void => this.#respond(request, out)
-    // Nothing is written, and a newer leader may have paused the tube.
+    // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
     if (row === -1 && pauseMs <= 0) return confirm(out, committed)
     if (row === -1) {
       newJobs.putPause(this.#nextId++, request, dateMs())
@@ -58,8 +58,9 @@ export class Pauses {
   }
 
   /**
-   * Responds to a request whose new row is committed. Call it only after the store has applied the row. Otherwise an
-   * entry written meanwhile would be treated as committed along with the row.
+   * Responds to a request whose new pause is committed, and handles the requests that waited for it. Call it only after
+   * the store has finished applying the pause. Otherwise a change that one of those requests writes would be reported
+   * as committed along with the pause.
    */
   stored (request: PauseTube, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!

@@ -28,7 +28,7 @@ export class PendingJobs extends Pending {
   get hasUnrepeatable (): boolean {
     return this.#queue.hasUnrepeatable
   }
-  /** Jobs have no consumers that could still need the files. */
+  /** Always true: a partition of jobs has no consumers, so its segments can go as soon as no job needs them. */
   override get needsPromptRetention (): boolean {
     return true
   }
@@ -48,7 +48,8 @@ export class PendingJobs extends Pending {
         if (this.#isServing) this.#queue.received(event, out)
         break
       case 'pending-retry':
-        // Jobs that could not be relocated have kept their places in their tubes.
+        // Jobs whose bodies could not be copied out of old segments are still in their tubes, so they need no
+        // requeueing.
         this.resume(out, now)
         break
       default:
@@ -98,7 +99,7 @@ export class PendingJobs extends Pending {
   }
 
   protected compact (out: Outbox): void {
-    // During a leadership transfer, the queue no longer follows the store.
+    // During a leadership transfer the queue is not told of changes to rows, so they must not be renumbered.
     if (this.isReady && !this.#isServing) return
     const queue = this.#queue
     this.moveRows({ canMove: row => queue.canMove(row), moved: (from, to) => queue.moved(from, to) }, out)

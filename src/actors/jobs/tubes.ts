@@ -23,10 +23,10 @@ const sizeMin = 64
 
 /** The status of a job in its tube. 0 means that the job is not in a tube yet. */
 const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
-/** Added to the status of a picked job, which is in no heap until it is put back. */
+/** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
 const picked = 8
 
-/** Whether a job is ready, even if it is picked. */
+/** Whether a status is `ready` or `urgent`, with or without the {@link picked} flag. */
 const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
 /** `ready` includes the `urgent` jobs. */
@@ -58,7 +58,7 @@ export class Tube<Waiter> implements HeapItem {
   pause = -1
   /** The requested length of the pause. */
   pauseMs = 0
-  /** The connections that put jobs into the tube (`using`) or claim jobs from it (`watching`). */
+  /** The numbers of connections that put jobs into the tube (`using`) and that claim jobs from it (`watching`). */
   using = 0
   watching = 0
   /** The claims that wait for a job of this tube, in order of arrival. */
@@ -86,7 +86,10 @@ export class Tube<Waiter> implements HeapItem {
     return countsOf(this.#counts)
   }
 
-  /** Returns the row that was picked last if any jobs in this state are missing from their heap, and otherwise -1. */
+  /**
+   * If any job in this state is out of its heap because a change to it is in flight, returns the row that was last
+   * taken from that heap. Otherwise returns -1.
+   */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
     return this.counts[state] > this[state].count ? this.picks[state] : -1
   }
@@ -309,7 +312,7 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Fits the columns to the row numbers that are in use. */
+  /** Resizes the arrays that are indexed by row number, so that they fit the row numbers in use. */
   resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
     if (size === this.#statuses.length) return

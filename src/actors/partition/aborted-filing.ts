@@ -17,14 +17,17 @@ import type { Log } from '../../log/log.ts'
 import type { Transactions } from './transactions.ts'
 
 /**
- * The active segment is rolled when this many ranges are in memory. Otherwise small transactions would reach the limit
- * on aborted ranges before the segment is full.
+ * The active segment is rolled when this many aborted ranges are in memory, because only those of closed segments can
+ * move to files. Otherwise small transactions would reach the in-memory limit before the segment is full.
  */
 export const filingPace = { rangesMax: 10_000 } // lower in simulations
 /** The maximum number of files that one call writes. */
 const filesMax = 10
 
-/** Advances the filing by one step. Call it periodically: a later call picks up the files that this call writes. */
+/**
+ * Moves the aborted ranges of some closed segments into files. Call it periodically: one call starts writing the files,
+ * and a later call finds them written and drops their ranges from memory.
+ */
 export function fileAborted (transactions: Transactions, log: Log, out: EffectSink): void {
   const { readableSegments: segments, closedEnd } = log
   const lastStableOffset = transactions.lastStableOffset(transactions.settledEnd)

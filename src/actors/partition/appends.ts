@@ -126,7 +126,7 @@ export class Appends {
     }
     const { delays, prepares = false } = append
     const mayBePending = limits.delaysByHeaders || delays === true || prepares
-    // A pending message would hold back compaction, because its row points into the log's files.
+    // A delayed or half message would hold back compaction, because the segment with its body must not be rewritten.
     if (mayBePending && limits.compaction.isEnabled) {
       return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
     }

@@ -69,8 +69,8 @@ export class BatchCheck {
    */
   #clockMs = -Infinity
   /**
-   * The number of compressed batches to accept without decompression: now, and after the next valid batch. Both are 0
-   * at the start and after an invalid batch.
+   * The number of compressed batches that may still be accepted without decompression. After a valid batch it restarts
+   * from `#unopenedNext`, which doubles each time. Both are 0 at the start and after an invalid batch.
    */
   #unopened = 0
   #unopenedNext = 0
@@ -132,7 +132,8 @@ export class BatchCheck {
     const codec = codecOf(batch, 0)
     if (codec > Codec.zstd || hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
-    // Even with the best compression, each record adds about one byte to the batch.
+    // Even with the best compression, each record adds about one byte, so a batch with more records than bytes is
+    // always decompressed and checked.
     if (
       count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
       this.#hasRecentTimestamps(batch, limits, now)

@@ -136,7 +136,7 @@ const hasPlan = 1
 const isHot = 2
 const isIndexed = 4
 const isDiverging = 8
-/** The aborted ranges are in a file, so the plan's `aborted` list is null. */
+/** The flag for a plan whose aborted ranges must be read from a file. Its `aborted` list is null. */
 const isAbortedOnFile = 16
 const fetchedBytes = 104
 const abortedBytes = 24

@@ -39,8 +39,9 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the offset below which this replica removes tombstones and markers. A replica that is not clean up to
-   * `purgeTo` removes none: as the leader it has an edition of its own, which must hold for its whole term.
+   * Returns the offset below which this replica removes tombstones and transaction markers. It is 0 until the replica
+   * has compacted its log up to the newest `purgeTo`: such a replica, if it leads, sends followers a different version
+   * of the old batches than the other replicas would, and that version must not change during its term.
    */
   purgeBelow (): number {
     const { log } = this.#replica
@@ -49,18 +50,22 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the next step in the ageing of the clean part, or undefined if there is none yet. Old values are gone for
-   * `retentionMs` before their tombstone may go, so a consumer that has read one has that long to reach the tombstone.
+   * Returns the new state of the timer that tracks how long the log has been compacted up to an offset, or undefined if
+   * it is unchanged. A tombstone may be removed only `retentionMs` after compaction removed the key's old values, so a
+   * consumer that has read such a value has that long to reach the tombstone.
    */
   aged (wallMs: number, retentionMs: number): Ageing | undefined {
     const { cleanEnd, agedEnd, agingEnd, agingSinceMs } = this.#replica.log.compaction.cleaned
-    // A start in the future comes from a clock that was wrong, and would hold the tombstones until that date.
+    // A start time in the future comes from a wrong clock. Restart the timer, or tombstones would stay until that date.
     if (agingEnd > agedEnd && agingSinceMs > wallMs) return { agedEnd, agingEnd, agingSinceMs: wallMs }
     if (agingEnd > agedEnd ? wallMs - agingSinceMs < retentionMs : cleanEnd <= agedEnd) return undefined
     return { agedEnd: Math.max(agedEnd, agingEnd) as Offset, agingEnd: cleanEnd, agingSinceMs: wallMs }
   }
 
-  /** Leader only: returns the `cleanTo` for a new entry, which is the current one unless compaction is due. */
+  /**
+   * Leader only: returns the offset up to which the next compaction entry tells the replicas to compact. It equals the
+   * last entry's `cleanTo` unless the dirty ratio or the maximum compaction lag is reached.
+   */
   nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
     const { cleanTo } = this.#state.compactions.last
     const segments = this.#replica.log.readableSegments
@@ -83,12 +88,15 @@ export class CompactionBounds {
     return isDue ? end : cleanTo
   }
 
-  /** Leader only: returns the `purgeTo` for a new entry, which is the current one unless something can be purged. */
+  /**
+   * Leader only: returns the offset below which the next compaction entry lets the replicas remove tombstones and
+   * markers. It equals the last entry's `purgeTo` unless more can be removed and every replica has that entry.
+   */
   nextPurgeTo (): number {
     return this.isHeldByAll() ? this.wantedPurgeTo() : this.#state.compactions.last.purgeTo
   }
 
-  /** Leader only: like {@link nextPurgeTo}, but regardless of the other members. */
+  /** Leader only: like {@link nextPurgeTo}, but without requiring that every replica has the last compaction entry. */
   wantedPurgeTo (): number {
     const { log } = this.#replica
     const { cleanTo, purgeTo } = this.#state.compactions.last
@@ -99,9 +107,10 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: whether every member, learners included, holds the newest entry, and so all that it lets them purge.
-   * A member without a tombstone would keep the key. One without an abort marker would take the producer's next commit
-   * marker for the aborted records. Entries are always synced, so no power loss takes an acknowledgement back.
+   * Leader only: whether every replica, learners included, has the newest compaction entry, and so every tombstone and
+   * marker before it. Only then may those be removed. A replica that missed a tombstone would keep the key, and one
+   * that missed an abort marker would apply the producer's next commit marker to the aborted records. Compaction
+   * entries are always fsynced, so a replica cannot lose one in a power loss after acknowledging it.
    */
   isHeldByAll (): boolean {
     const { offset } = this.#state.compactions.last
@@ -122,8 +131,9 @@ export class CompactionBounds {
 }
 
 /**
- * Estimates the bytes of a closed segment from `cleanEnd` on by their share of its offsets, because on a follower that
- * offset usually lies inside a segment. A segment without records is not dirty, or each entry would cause another.
+ * Estimates how many bytes of a closed segment lie at or above `cleanEnd`, in proportion to its offsets, because on a
+ * follower `cleanEnd` usually lies inside a segment. A segment without client records counts as 0. Otherwise each
+ * compaction entry would itself make the log dirty, and cause another entry.
  */
 function dirtyBytesOf ({ base, size, maxTimestamp }: Segment, end: number, cleanEnd: number): number {
   return end <= cleanEnd || maxTimestamp === -1 ? 0 : size * Math.min(1, (end - cleanEnd) / (end - base))

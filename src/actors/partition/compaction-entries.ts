@@ -9,7 +9,7 @@ export interface LoggedEntry extends CompactionEntry {
   readonly offset: number
 }
 
-/** Stands for the entry of a log that was never compacted. */
+/** The placeholder for a log that has no compaction entry. */
 export const noEntry: LoggedEntry = { offset: -1, cleanTo: 0, purgeTo: 0 }
 
 export type CompactionEntriesSnapshot = ReadonlyArray<readonly [offset: number, cleanTo: number, purgeTo: number]>

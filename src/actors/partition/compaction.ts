@@ -43,7 +43,7 @@ export interface CompactionStatus {
   readonly dirtyShare: number
   /** The number of tombstones in the compacted part of the log. */
   readonly tombstones: number
-  /** Whether this replica leads and would purge, but a member lacks part of the log. */
+  /** Whether this replica leads and could remove tombstones or markers, but waits for a replica that is behind. */
   readonly awaitsMember: boolean
 }
 
@@ -53,7 +53,7 @@ export class Compaction {
   readonly #log: Log
   readonly #entries: CompactionEntries
   readonly #bounds: CompactionBounds
-  /** Whether the last round ended early. The next one waits for the retention check. */
+  /** Whether the last compaction pass ended early. If so, the next pass waits for the periodic retention check. */
   #hasFailed = false
   /** Whether the last retention check started no round, because a snapshot was about to be saved. */
   #hasDeferred = false
@@ -83,8 +83,8 @@ export class Compaction {
   }
 
   /**
-   * Whether the committed entry waits for a snapshot. A round rewrites only what a snapshot covers, and purges only the
-   * markers below the older of the two that are kept.
+   * Whether a snapshot must be saved before the committed compaction entry is carried out. Compaction rewrites only the
+   * segments that a snapshot covers, and removes only the markers below the older of the two retained snapshots.
    */
   get needsSnapshot (): boolean {
     const { committed } = this.#entries
@@ -105,8 +105,9 @@ export class Compaction {
   }
 
   /**
-   * Takes the steps that need not wait for the retention check. Each round reads the whole clean part of the log, so
-   * one starts only if it can reach `cleanTo`, and a leader writes no entry while it still works on the last one.
+   * Starts the compaction work that need not wait for the periodic retention check. Each pass rereads the whole
+   * compacted part of the log, so a pass starts only if it can get as far as `cleanTo`. The leader writes a new
+   * compaction entry only after it has compacted its own log up to the committed one.
    */
   step (out: Outbox, now: number): void {
     if (!this.isActive) return
@@ -116,16 +117,19 @@ export class Compaction {
     if (isCleanUpTo(this.#log, cleanTo)) this.#writeEntry(out, now)
   }
 
-  /** Takes every step that is possible, also after a failure or if a round cannot reach `cleanTo`. */
+  /**
+   * Starts all possible compaction work, at the periodic retention check. Unlike {@link step}, it also retries a failed
+   * pass, and starts a pass that cannot get as far as `cleanTo`.
+   */
   check (out: Outbox, now: number): void {
     if (!this.isActive) return
     this.#hasFailed = false
     this.#age(out, now)
     if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
-    // A round waits for the snapshot only once, because new entries may keep asking for another.
+    // A pass is put off for a snapshot by one check at most, because each new compaction entry needs a new snapshot.
     this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
     if (!this.#hasDeferred) this.#startRound(out)
-    // Followers need the timestamps too, to report their dirty share.
+    // Followers load the segments' timestamps too, because they need them to report their dirty ratio.
     if (this.#log.compaction.loadTimes(out)) this.#writeEntry(out, now)
   }
 
@@ -150,7 +154,9 @@ export class Compaction {
     }
   }
 
-  /** The end of the segment in which the committed `cleanTo` ends; undefined while that segment is active. */
+  /**
+   * The first segment boundary at or above the committed `cleanTo`; undefined if `cleanTo` is in the active segment.
+   */
   get #roundEnd (): number | undefined {
     const { cleanTo } = this.#entries.committed
     return this.#log.segments.find(({ base }) => base >= cleanTo)?.base
@@ -165,7 +171,10 @@ export class Compaction {
     return { cleanTo, limit: this.#bounds.limit(), purgeBelow: this.#bounds.purgeBelow() }
   }
 
-  /** Replicas roll their segments independently, so a follower's active segment may contain `cleanTo`. */
+  /**
+   * Rolls the active segment so that it can be compacted. Replicas roll independently, so the `cleanTo` that the leader
+   * chose may lie in a follower's active segment.
+   */
   #closeSegment (out: Outbox): void {
     const isEnded = this.#roundEnd !== undefined && this.#log.segments.at(-1)!.size > 0
     if (!isEnded) this.#log.endSegment(out)

@@ -12,7 +12,7 @@ import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Append, EpochEnd, Fetch } from './messages.ts'
 
-/** Only the sender of a rejected batch is kept, because its records are borrowed. */
+/** A rejected append without its records, whose bytes are valid only while the request is being received. */
 export type RejectedAppend = Pick<Append, 'kind' | 'replyTo' | 'correlation'>
 export type Rejected = Fetch | EpochEnd | RejectedAppend
 /**
@@ -38,7 +38,10 @@ export class ConfirmedRejections {
     return this.#waiting.count
   }
 
-  /** Responds at once if this is the only replica, or if leadership cannot be confirmed. */
+  /**
+   * Sends the rejection after a majority has confirmed this replica's leadership. It is sent without waiting if this is
+   * the only replica, if this is not an established leader, or if too many rejections are waiting.
+   */
   reject (rejected: Rejected, out: Outbox): void {
     const { isAlone, role, established } = this.#replica
     if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#respond(rejected, isAlone, out)

@@ -6,7 +6,7 @@ const none: readonly Fetch[] = []
 export class FetchWaiters {
   #waiters: Fetch[] = []
   readonly #max: number
-  /** The visible end at the last {@link take}. All current waiters wait for a higher one. */
+  /** The `visibleEnd` of the last call of {@link take}. No waiting fetch can be served until that offset rises. */
   #takenTo = -1
 
   /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */

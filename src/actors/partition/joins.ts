@@ -89,8 +89,8 @@ export class Joins {
     const { records, transaction } = append
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
     if (this.#state.transactions?.openEpoch(producerId) === epoch) return true
-    // With the newer protocol the coordinator chooses the error for an old epoch. Such a producer may continue after a
-    // transaction timeout, and only the coordinator knows whether there was one.
+    // With the newer transaction protocol (`adds`), even a batch with an old epoch needs the coordinator. The producer
+    // may continue if a transaction timeout raised its epoch, and only the coordinator knows whether one did.
     return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
   }
 

@@ -36,9 +36,9 @@ export class LogStarts {
   }
 
   /**
-   * Handles a truncation of the log at `end`. If a failed sync removed committed batches, different batches may take
-   * their offsets, and these must not count as deleted. If the same batches return, so does the control batch that
-   * deletes them.
+   * Handles a truncation of the log at `end`. If a failed sync removed committed batches, the committed start is
+   * lowered to `end`, because different batches may take those offsets and must not count as deleted. If the same
+   * batches are replicated again, so is the control batch that deletes them.
    */
   truncate (end: Offset): void {
     if (this.committed > end) this.committed = end

@@ -24,7 +24,7 @@ import type { PartitionState } from './partition-state.ts'
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
 export const retentionPace = { checkMs: 30_000 } // shorter in simulations, which last a minute
-/** The bytes appended between two snapshots of the producer state. This roughly bounds the replay after a crash. */
+/** The number of appended bytes after which a snapshot is taken. It roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
 /**
  * A producer expires once the timestamp of its newest batch is this old, unless it has an open transaction or wrote
@@ -32,8 +32,8 @@ const snapshotBytes = 64 * 1024 * 1024
  */
 const producerIdleMsMax = 24 * 3600 * 1000
 /**
- * A producer that writes old timestamps is kept for one or two such periods, which is longer than clients retry by
- * default.
+ * A producer stays known for one to two times this long after its last batch arrived, however old the batch's
+ * timestamps are. That is longer than clients retry by default.
  */
 const retryPeriodMs = 10 * 60_000
 
@@ -57,7 +57,7 @@ export interface MaintenanceOptions {
   readonly limits: () => PartitionConfig
   /** See {@link CompactionOptions.hasCurrentSettings}. */
   readonly hasCurrentSettings: () => boolean
-  /** Wall clock in milliseconds at the monotonic moment `now`. */
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
 }
 
@@ -105,7 +105,10 @@ export class Maintenance {
     out.timer(this.#checkMs, retentionCheck)
   }
 
-  /** Only the retention check closes segments by age, and only closed segments are compacted. */
+  /**
+   * The interval between retention checks. For a compacted topic it follows a short `segment.ms`, because only this
+   * check rolls segments by age, and only closed segments are compacted.
+   */
   get #checkMs (): number {
     const { compaction, segmentMs } = this.#options.limits()
     return Math.min(retentionPace.checkMs, compaction.isEnabled ? Math.max(maintenanceMs, segmentMs) : Infinity)
@@ -206,7 +209,10 @@ export class Maintenance {
     if (transactions !== undefined) fileAborted(transactions, this.#replica.log, out)
   }
 
-  /** Lets the log remove the segments that a snapshot covers. On a full disk the log does not wait for a snapshot. */
+  /**
+   * Sets the offset below which the log may remove segments, which is that of the saved snapshot. If the disk is too
+   * full for a snapshot, segments may go without one, unless they hold the Raft configuration or the log has had jobs.
+   */
   #noteSaved (): void {
     const { log } = this.#replica
     const { state } = this.#options
@@ -215,7 +221,8 @@ export class Maintenance {
   }
 
   /**
-   * Whether whole segments were deleted whose producers, transactions and deduplication entries are in no snapshot yet.
+   * Whether the log start has passed whole segments that no saved snapshot covers. Their files cannot be removed until
+   * a snapshot holds their producers, transactions and deduplication entries.
    */
   get #isDeletedUnsaved (): boolean {
     const { savedEnd } = this.#options.state
@@ -237,7 +244,7 @@ export class Maintenance {
       this.#snapshot.offset <= highWatermark
   }
 
-  /** Takes the snapshot if it can be saved. A restart replays only the batches after it. */
+  /** Returns and clears the waiting snapshot if it can be saved now. A restart replays only the batches after it. */
   #takeSavableSnapshot (): Snapshot | undefined {
     if (!this.#canSaveSnapshot) return undefined
     const snapshot = this.#snapshot
@@ -271,9 +278,9 @@ export class Maintenance {
   }
 
   /**
-   * Whether retention may delete records. The topic may have become compacted while this broker was away, so retention
-   * waits for current settings. A full disk does not wait, because it may be unable to store them. Nor does a nearly
-   * full one if the partition has had pending messages.
+   * Whether retention may delete records. The topic may have become compacted while this broker was down, so retention
+   * waits until the topic's settings are known to be current. It does not wait on a full disk, where the broker may be
+   * unable to store new settings, on a nearly full disk with pending messages, or in a partition of jobs.
    */
   mayExpire (): boolean {
     return this.#options.hasCurrentSettings() || this.#replica.log.rejection === 'full' ||

@@ -161,7 +161,8 @@ export class Markers {
     const { transactions } = this.#state
     const hanging = transactions?.hanging(now, hangingPace.openMsMax) ?? []
     this.#hangingCount = hanging.length
-    // Inherited transactions are checked at once: their age is unknown, and each leader change would restart the clock.
+    // Transactions that began under an earlier leader are checked without waiting for the time limit. Their age is
+    // unknown, and counting it from each leader change could put off the check forever.
     const inherited = transactions?.inherited() ?? []
     for (const producerId of [...hanging, ...inherited]) this.#outcomes.search(producerId, transactions!, out)
   }
@@ -187,8 +188,8 @@ export class Markers {
     if (!this.#replica.canAppend) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (outcome === undefined) this.#options.metrics.abortedLost(producerId, epoch)
     const isCommit = outcome?.outcome === 'committed'
-    // If the number is unknown, use the last marker's plus one. That is at most the real number, and so below the next
-    // transaction's.
+    // If the transaction's number is unknown, use that of the producer's last marker plus one. This is at most the real
+    // number, so the marker of the producer's next transaction will not be mistaken for a duplicate.
     const number = transactions.openNumber(producerId) ?? (this.#state.producers.endedOf(producerId)?.number ?? 0) + 1
     this.#append({ producerId, epoch: outcome?.markerEpoch ?? epoch, number, isCommit, coordinatorTerm: 0 }, out, now)
     return isCommit ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE

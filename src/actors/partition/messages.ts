@@ -15,7 +15,7 @@ export type * from './pending-messages.ts'
  */
 export interface Append extends Request {
   readonly kind: 'append'
-  /** -1 for all, 1 for the leader, 0 for none. With 0 the reply serves only to return the credit. */
+  /** -1 for all, 1 for the leader, 0 for none. With 0 the reply only returns flow-control credit to the sender. */
   readonly acks: number
   /**
    * One record batch as the client sent it. The leader may rewrite its maximum timestamp. The bytes are borrowed, and
@@ -223,7 +223,10 @@ export interface CompactionConfig {
 }
 
 export interface PartitionConfig extends LogConfig {
-  /** Every topic has these, because a replica may apply a compaction entry before it learns the topic's new policy. */
+  /**
+   * The compaction settings. They are present even for an uncompacted topic, because a replica may apply a compaction
+   * entry before it learns the topic's new `cleanup.policy`.
+   */
   readonly compaction: CompactionConfig
   /** The maximum size of a batch in bytes, `max.message.bytes`. */
   readonly batchBytesMax: number

@@ -103,7 +103,7 @@ export class PartitionState implements DerivedState {
     if (isControl(batch, 0)) {
       const type = hiddenTypeOf(batch, 0)
       if (type === ControlType.put) return this.put(batch, baseOffsetOf(batch, 0))
-      // The segments with the original puts may have been removed.
+      // A relocation (a copy of pending messages) may be the first sign of them, if their original segments are gone.
       if (type === ControlType.relocated) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
       if (type === ControlType.repeated) return this.wrote(batch, baseOffsetOf(batch, 0))
       if (type === ControlType.gap) return this.producers.passGap(baseOffsetOf(batch, 0), forgottenMaxOf(batch, 0))
@@ -213,7 +213,8 @@ export class PartitionState implements DerivedState {
   }
 
   #pendingSnapshot (below: number): PendingSnapshot {
-    // A job number that is too high only leaves a gap, while one that is too low would be assigned twice.
+    // `highestJob` is saved even if it comes from a batch above `below`. A job number that is too high only leaves a
+    // gap, while one that is too low would be assigned twice.
     if (this.highestJob > 0) return [this.pendingFrom ?? (below === Infinity ? 0 : below), this.highestJob]
     return this.pendingFrom === undefined || this.pendingFrom >= below ? [] : [this.pendingFrom]
   }

@@ -22,7 +22,7 @@ interface Producer {
   floor: Floor | undefined
   /** The producer's last marker, or undefined if none is known. */
   ended: Ended | undefined
-  /** The `settledEnd` at which earlier markers were last pruned. */
+  /** The offset below which the log could no longer be truncated when this producer's old markers were last pruned. */
   settledEnd: number
 }
 
@@ -125,7 +125,10 @@ export class ProducerState {
    * higher ones.
    */
   #forgottenMax = -1
-  /** The offset of the newest gap in which a forgotten producer wrote; see {@link passGap}. */
+  /**
+   * The offset of the newest gap left by compaction that held batches of an expired or evicted producer, or -1. See
+   * {@link passGap}.
+   */
   forgottenAt = -1
 
   /**
@@ -211,15 +214,17 @@ export class ProducerState {
   end (producerId: number, ended: Omit<Ended, 'before'>, timestamp: number, settledEnd: number): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, ended.epoch, timestamp)
     producer.ended = { ...ended, before: producer.ended }
-    // Nothing is settled during replay, so pruning for every marker would walk an ever longer chain.
+    // Prune only when `settledEnd` has moved. It stands still during replay, where pruning at every marker would walk
+    // an ever longer chain and remove nothing.
     if (settledEnd > producer.settledEnd) forgetSettled(producer, settledEnd)
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
 
   /**
-   * Applies a gap that compaction has left. This replica never sees the batches in it, so the producers that the other
-   * replica had forgotten count as forgotten here too. An earlier batch of such a producer may have survived, so a
-   * producer whose last known batch lies before the gap may continue with any later sequence.
+   * Applies a gap, which is a range of offsets whose batches compaction has removed. A replica that receives the gap
+   * never sees those batches, so the producers that the compacting replica had expired or evicted count as forgotten
+   * here too. An earlier batch of such a producer may have survived, so if its last known batch lies before the gap, it
+   * may continue with any later sequence.
    *
    * @param forgottenMax  the highest id of a forgotten producer that wrote in the gap, or -1
    */
@@ -299,7 +304,7 @@ export class ProducerState {
     }
   }
 
-  /** Forgets all producers after a gap in the log, in which any producer may have written. */
+  /** Forgets all producers after this replica has skipped part of the log, in which any producer may have written. */
   forgetAll (): void {
     this.#producers.clear()
     this.#forgottenMax = Infinity

@@ -29,8 +29,9 @@ export class Reads {
   }
 
   /**
-   * The first offset visible to readers. The log's own start follows a little later, once it is durable. A new leader
-   * does not know yet which deletions its predecessor acknowledged, so it applies all that are in its log.
+   * The first offset visible to readers. It moves when a DeleteRecords is committed, slightly before the log's own
+   * start offset, which moves once it is durable. A new leader does not know yet which deletions its predecessor
+   * acknowledged, so it applies all that are in its log.
    */
   get #start (): Offset {
     const { log, established } = this.#replica
@@ -47,8 +48,9 @@ export class Reads {
   }
 
   /**
-   * Returns the end offset that clients are told. In a compacted topic it excludes trailing hidden batches, such as
-   * those of elections and compactions: to restore a table, Faust waits for a record just below the end offset.
+   * Returns the end offset that is reported to clients. In a compacted topic it excludes trailing batches that clients
+   * cannot see, such as those of elections and compactions. Otherwise the stream processor Faust would hang, because it
+   * restores a table by waiting for a record just below the end offset.
    */
   #reportedEnd (end: Offset): Offset {
     const { log } = this.#replica
@@ -67,7 +69,7 @@ export class Reads {
       : Math.min(end, Math.max(this.#start, transactions.lastStableOffset(end))) as Offset
   }
 
-  /** The exclusive end of the records that clients wait for. Only hidden batches follow it. */
+  /** The offset after the last readable batch that clients can see. Only the broker's internal batches follow it. */
   get visibleEnd (): Offset {
     return this.#replica.log.visibleEnd(this.end)
   }

@@ -191,7 +191,7 @@ export class Transactions {
     return next % 2 === 1
   }
 
-  /** The aborted ranges of the segments below this offset are in files. */
+  /** The offset below which aborted ranges have moved from memory into files beside their segments. */
   get filedEnd (): number {
     return this.#filedEnd
   }
@@ -237,7 +237,8 @@ export class Transactions {
   }
 
   /**
-   * @param isWhole  false for a log that is reset, which reopens each transaction at the first batch that it receives
+   * @param isWhole  false returns an empty snapshot, for a replica whose log is reset. That replica reopens each
+   *   transaction at the first batch of it that it receives.
    */
   snapshot (isWhole: boolean): TransactionsSnapshot {
     if (!isWhole) return [0, [], [], 0, []]

@@ -19,7 +19,7 @@ import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages
 const aheadMs = 600_000
 /** The wheel item that triggers a scan. All other items are row numbers. */
 const scanItem = 2 ** 32 - 1
-/** The wheel may hold one stale entry per row, plus this many. */
+/** The timing wheel is cleared and refilled when its stale entries outnumber the live rows by more than this. */
 const staleMax = 65_536
 /** The timeout of one watch request to the wheel. */
 const watchMs = 600_000
@@ -67,8 +67,9 @@ export class Alarms {
   }
 
   /**
-   * Handles the items that the wheel reports as due.
-   * @returns false if these and all earlier items predate {@link begin}; the wheel will report the due rows again
+   * Handles the items that the timing wheel reports as due, and runs the scan if it is among them.
+   * @returns false if no scan had run since {@link begin}. The caller must then discard these and all earlier items,
+   *   because the scan registers their rows again.
    */
   rang (items: readonly number[], nowMs: number): boolean {
     const hasScanned = this.#until !== -Infinity
@@ -143,7 +144,10 @@ export class Alarms {
     if (isMore) this.#scheduleNextScan()
   }
 
-  /** Leaves time after the previous scan, because each scan visits all rows. */
+  /**
+   * Schedules the next scan for half of {@link aheadMs} after the previous one. It is no sooner, because each scan
+   * visits all rows.
+   */
   #scheduleNextScan (): void {
     this.#scheduleScan(Math.max(0, this.#until - aheadMs / 2))
   }

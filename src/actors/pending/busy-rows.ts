@@ -1,7 +1,7 @@
 /**
- * The rows that have an entry in flight: they were picked for delivery, or are being cancelled or changed. A busy row
- * cannot be picked again. Other operations on it wait here and are told its outcome. Only the leader has busy rows, and
- * it clears them when it loses leadership.
+ * The rows (pending messages or jobs) for which the leader is writing a log entry that is not applied yet, for example
+ * to deliver, cancel or change them. Such a row is *busy*, and cannot be picked again. Other operations on it wait here
+ * and are told its outcome. The leader clears its busy rows when it loses leadership.
  */
 import { assert } from '../../base/assert.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
@@ -25,7 +25,8 @@ export class BusyRows {
   }
 
   /**
-   * The row must not be busy. Applying its first entry frees it, so a second entry could free it during a later pick.
+   * Marks a row as having a log entry in flight. It must not have one already: applying the first entry would clear the
+   * mark, and applying the second could then clear a mark that a later operation has set.
    */
   add (row: number): void {
     assert(!this.has(row), 'a row has one entry in flight at most')

@@ -32,12 +32,15 @@ import { WriteWindow } from './write-window.ts'
 const deliveriesMax = 2
 /** The largest message buffer that is kept for reuse. */
 const messagesBytesMax = 2 << 20
-/** Limits the rows that are picked but not yet removed: more would only lengthen the in-memory log. Tests lower it. */
+/**
+ * Limits the number of messages whose delivery has begun but is not yet committed and applied. More would only lengthen
+ * the part of the log that is held in memory. Tests lower it.
+ */
 export const deliveryLimits = { busyRowsMax: 65_536 }
-/** The retry interval while the write window is full or the disk must be measured again. */
+/** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
 
-/** A due row with a copy of its sort keys, which may change: `rank` is its due time, and `subrank` its priority. */
+/** A due row with a copy of its sort keys, as the row's own may change: `rank` is due time, `subrank` priority. */
 interface DueRow extends HeapItem {
   readonly row: number
 }
@@ -51,7 +54,7 @@ export interface PendingBodiesRead extends Message {
   readonly kind: 'pending-bodies-read'
   readonly delivery: Delivery
 }
-/** Resumes deliveries after they used up a turn's share, or waited for memory or a disk measurement. */
+/** Resumes deliveries that used up the budget of an event loop turn, or waited for memory or a disk measurement. */
 export interface PendingDeliver extends Message {
   readonly kind: 'pending-deliver'
 }
@@ -66,7 +69,7 @@ export interface PendingMetrics {
 }
 
 export interface DeliverySettings {
-  /** Whether delivered messages are marked as having the broker's timestamp. They get it in any case. */
+  /** Whether delivered batches get the timestamp type LogAppendTime. Their timestamp is the broker's either way. */
   readonly usesAppendTime?: boolean
 }
 
@@ -94,7 +97,7 @@ export class Deliveries {
   #hasTimer = false
   readonly #metrics: PendingMetrics
   readonly #due = new Heap<DueRow>()
-  /** Whether the wheel has reported only some of the due rows. The others may have to be delivered first. */
+  /** Whether the timing wheel has reported only some of the due rows. The unreported ones may be due earlier. */
   #isPartial = false
   #committed: number[] = []
   #open: Delivery[] = []
@@ -130,7 +133,7 @@ export class Deliveries {
     }
   }
 
-  /** No due row is picked while the wheel has more due rows to report. */
+  /** Records whether the timing wheel has more due rows to report. Deliveries wait for them, to keep due-time order. */
   expectMore (isPartial: boolean): void {
     this.#isPartial = isPartial
   }
@@ -145,7 +148,10 @@ export class Deliveries {
     this.#committed.push(row)
   }
 
-  /** Fails the queued commits because the disk is too full. Busy rows would block relocation, which may free space. */
+  /**
+   * Fails the queued commits of half messages because the disk is too full. While queued, these messages could not be
+   * copied out of old segments, which may be the only way to free space.
+   */
   rejectCommits (out: Outbox): void {
     while (this.hasCommits) this.#release(this.#committed.splice(0), out)
   }
@@ -155,7 +161,8 @@ export class Deliveries {
     if (this.#space.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
       if (!this.#replica.canAppend) return
-      // Queued commits do not count: their rows are already busy, and only a delivery can free them.
+      // Half messages queued for commit are not counted against the limit. They are already marked busy and stay so
+      // until they are delivered, so counting them could block deliveries forever.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
@@ -203,7 +210,7 @@ export class Deliveries {
 
   #pick ({ rows: table }: PendingStore): Delivery | undefined {
     const rows: number[] = []
-    // The turn's share is smaller than the size limit of a batch, so no other limit is needed.
+    // The byte budget of one event loop turn is below the size limit of a batch, so it bounds the batch too.
     while (!this.#share.isSpent) {
       const committed = this.#committed.shift()
       if (committed !== undefined) {
@@ -217,7 +224,8 @@ export class Deliveries {
       // The row has ended or was rescheduled since it became due, or the wheel reported it twice.
       const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.rank ||
         rows.at(-1) === row
-      // A busy row may still be due once its entry is applied, as after a relocation. Later rows must not overtake it.
+      // Wait for a row that has a log entry in flight. It may still be due afterwards, for example if the entry only
+      // moves its body, and later rows must not overtake it.
       if (!isStale && this.#busy.has(row)) break
       this.#due.remove(due)
       if (isStale) continue
@@ -266,7 +274,10 @@ export class Deliveries {
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)
   }
 
-  /** Requeues the rows in their order, because this replica stays the leader if a leadership transfer fails. */
+  /**
+   * Requeues the rows of deliveries that cannot be appended now, as during a leadership transfer. They keep their
+   * order, because this replica stays the leader if the transfer fails.
+   */
   #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
     for (const { rows, bytes } of deliveries) {
       this.window.appended(bytes)

@@ -17,25 +17,29 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** Simulations lower this limit, because their disks are small. */
+/** The minimum free space below which a partition with pending messages rejects new ones. Simulations lower it. */
 export const spaceLimits = { floorBytesMin: 64 << 20 }
 /** The time between two measurements while space is short or the partition is being written to. */
 const checkIntervalMs = 1000
 /** The minimum time between two measurements. A burst can fill much of a disk within {@link checkIntervalMs}. */
 const checkIntervalMsMin = 5
-/** A measurement older than this allows no delivery or relocation. */
+/** Messages are delivered or copied out of old segments only if free space was measured within this time. */
 const validMs = 2000
 /** A thread uses at most `1 / parts` of the measured space before it measures again, as other threads write too. */
 const parts = 16
 /**
- * After this time, the readers of all threads have closed the files that a relocation emptied, which frees their space.
+ * The time after which the space of deleted segments is assumed to be free. A deleted file keeps its space until the
+ * readers of all threads have closed it.
  */
 const returnMs = 45_000
 
 export interface PendingSpaceRead extends Message {
   readonly kind: 'pending-space-read'
   readonly freeBytes: number
-  /** The bytes of the thread's deliveries and relocations that were on disk when the measurement began. */
+  /**
+   * The total number of bytes that this thread had durably written to deliver or relocate pending messages when the
+   * measurement began. `freeBytes` already accounts for them.
+   */
   readonly writtenBytes: number
 }
 export interface PendingSpaceCheck extends Message {
@@ -48,7 +52,8 @@ export class DiskSpace {
   readonly #share: TurnShare
   #floor = 0
   /**
-   * The space that deliveries leave free: enough to relocate the largest segment even if all its messages are pending.
+   * The number of bytes that deliveries must leave free on the disk. It is enough to copy the largest segment's
+   * messages to the end of the log, even if all of them are still pending.
    */
   #reserve = 0
   #free = Infinity
@@ -58,9 +63,12 @@ export class DiskSpace {
   #checkedAt = -Infinity
   #measuredAt = -Infinity
   #isValid = false
-  /** When the last relocation round began, and the amount of free space that shows that its segments were deleted. */
+  /**
+   * When the leader last began to copy pending messages out of old segments, and the number of free bytes from which on
+   * it may conclude that those segments have been deleted.
+   */
   #round = { at: -Infinity, freeBytes: 0 }
-  /** The bytes that had been appended to the log when {@link watch} last measured. */
+  /** The total number of bytes that had been appended to the log when {@link watch} last measured free space. */
   #appendedBytes = 0
 
   constructor (replica: PendingReplica, share: TurnShare) {
@@ -81,20 +89,27 @@ export class DiskSpace {
   get isShortForClaims (): boolean {
     return this.#free < this.#floor / 8
   }
-  /** The space that relocated messages may use. The rest is left for the entries that end messages. */
+  /**
+   * The number of free bytes that may be used to copy pending messages out of old segments. The rest is left for the
+   * log entries that end messages.
+   */
   get relocationBytes (): number {
     return this.#free - spaceLimits.floorBytesMin / 16
   }
 
   /**
-   * The space that a relocation round may use. It excludes the reserve until the previous round's space is free again.
+   * The number of bytes that the next relocation round (one pass that copies pending messages out of old segments) may
+   * write. It excludes the reserve until the previous round's segments have been deleted, or are assumed to be.
    */
   get roundBytes (): number {
     const isBack = this.#free >= this.#round.freeBytes || this.#measuredAt - this.#round.at >= returnMs
     return isBack ? this.relocationBytes : this.#free - this.#reserve
   }
 
-  /** Also false while a new measurement is needed, which {@link watch} starts. */
+  /**
+   * Whether the disk has space for another delivery. It is also false while free space must be measured again, which
+   * {@link watch} does.
+   */
   get allowsDelivery (): boolean {
     return this.#allows(this.#free - this.#reserve)
   }

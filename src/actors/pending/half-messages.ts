@@ -53,7 +53,7 @@ export interface HalfBodiesRead extends Message {
 }
 
 export interface HalfLimits {
-  /** The time after which an undecided message is handed out again. */
+  /** The time after which a half message that is still undecided is sent to a producer for another check. */
   readonly halfCheckMs: number
   readonly halfChecksMax: number
 }
@@ -151,7 +151,7 @@ export class HalfMessages {
       retryLater(unread, this.#replica, out)
       if (takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
     }
-    // The poll may have been ended during the read, so it must not wait again.
+    // The client may have ended the poll during the read, so the poll gets an empty response instead of waiting again.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
     // Respond before the entry is committed. If the entry is lost, the producers only get one extra check.

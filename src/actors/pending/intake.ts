@@ -33,8 +33,8 @@ import type { ClockJump } from '../timing-wheel/messages.ts'
 
 export const unpackedBytesMax = 32 * 1024 * 1024
 /**
- * The size limit of each appended batch. A batch may be written again together with others, and brokers send each other
- * at most 32 MiB at once.
+ * The size limit of each appended batch. Its messages may later be copied to the end of the log together with others,
+ * and the resulting batch must fit the 32 MiB limit of a message between brokers.
  */
 const writtenBytesMax = 24 * 1024 * 1024
 

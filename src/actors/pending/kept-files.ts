@@ -1,7 +1,7 @@
 /**
- * Tells the log which of its files pending messages still need, on every replica. A file is released only when the
- * entries that ended or relocated its messages are synced. Otherwise a power loss could bring a message back without
- * its body.
+ * Tells the log which of its segment files pending messages still need, on every replica. A file is released only after
+ * the log entries that ended its messages, or copied them elsewhere, are fsynced. Otherwise a power loss could bring a
+ * message back without its body.
  */
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingLog } from './ports.ts'
@@ -31,21 +31,24 @@ export class KeptFiles {
   }
 
   /**
-   * Whether a file could be deleted once the log is synced. With `log.flush: os`, nothing else syncs before the next
-   * roll.
+   * Whether a segment file could be deleted once the log is fsynced. The caller must then force a sync, because with
+   * `log.flush: os` there is none before the next segment roll.
    */
   get needsSync (): boolean {
     return this.#waiting !== undefined
   }
 
-  /** Whether {@link release} may find something new. */
+  /** Whether {@link release} should run again, because it waits for a sync or the log or the store has moved on. */
   isOutdated (store: PendingStore): boolean {
     const { firstOffset, logStartOffset } = this.#log
     const hasMoved = firstOffset !== this.#seenFirst || logStartOffset !== this.#seenStart
     return this.needsSync || hasMoved || store.end !== this.#seenEnd
   }
 
-  /** @param isCompacted  whether compaction waits for the files too, and not only retention */
+  /**
+   * Advances the offset below which pending messages need no segment files.
+   * @param isCompacted  whether the log is compacted, so that files above the log start offset are worth releasing too
+   */
   release (store: PendingStore, isCompacted = false): void {
     const { firstOffset, logStartOffset, segments, syncedEndOffset } = this.#log
     if (firstOffset !== this.#seenFirst) this.#reads.closeFiles()

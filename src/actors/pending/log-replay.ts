@@ -32,7 +32,10 @@ const readBytes = 1 << 20
 const retryMs = 1000
 /** Limits how much of the log a start has to replay. Simulations lower the limits, because their logs are short. */
 export const replayLimits = {
-  /** A rows file is written after this many log bytes, or `fileTimes` the size of the last file if that is more. */
+  /**
+   * A snapshot of the store (a rows file) is written each time the log has grown by this many bytes, or by `fileTimes`
+   * times the size of the previous snapshot if that is more.
+   */
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
   /** A clean stop writes a rows file if at least this many bytes would have to be replayed. */
@@ -74,15 +77,18 @@ export class LogReplay {
   #isLoading = true
   /** Whether a failed read is waiting for its retry. */
   #awaitsRetry = false
-  /** The bytes appended to the log since this object was created. */
+  /** The number of bytes appended to the log since this object was created. */
   appendedBytes = 0
-  /** The bytes appended or read since the last rows file. */
+  /** The number of log bytes appended or replayed since the last snapshot of the store (rows file) was written. */
   #bytes = 0
   #fileBytes = 0
   /** The approximate number of rows in the newest rows file. */
   #fileRows = 0
   #writer: RowsWriter | undefined
-  /** The lowest offset that the log was truncated to. A rows file that ends above it was read earlier, and is stale. */
+  /**
+   * The lowest offset that the log was truncated to. A snapshot (rows file) that ends above it was read before the
+   * truncation, and is discarded.
+   */
   #truncatedTo = Infinity
   readonly #holdsJobs: boolean
 
@@ -171,7 +177,7 @@ export class LogReplay {
    * that a start does not have to load it.
    */
   compact (mover: RowMover, out: Outbox): number {
-    // The rows writer would miss rows that move to numbers that it has already passed.
+    // Rows are not renumbered while a snapshot is being written, as the writer would miss those that move behind it.
     if (this.#isLoading || this.#writer !== undefined) return 0
     const { rows } = this.store
     const moves = rows.compact(mover)
@@ -203,7 +209,8 @@ export class LogReplay {
   #begin (store: PendingStore | undefined): void {
     this.#isLoading = false
     const { firstOffset } = this.#replica.log
-    // If the file ends before the log begins, the missing entries may have ended some of its rows.
+    // A snapshot that ends before the log begins is unusable, as the entries in between may have ended some of its
+    // rows.
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store

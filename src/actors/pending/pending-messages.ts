@@ -50,7 +50,7 @@ export type PendingEvent =
   PendingSpaceRead |
   WheelDue
 
-/** A crashed wheel has restarted after this time. */
+/** The time to wait for a crashed timing wheel to restart, before the rows are registered with it again. */
 const wheelRestartMs = 1000
 const nextTurnMs = 1
 /** An empty store, for partitions that never had a pending message. */
@@ -102,7 +102,7 @@ export class PendingMessages extends Pending {
     })
   }
 
-  /** The size of the pending messages on a ready leader. Other replicas report zero. */
+  /** The count and size of the pending messages. They are zero except on a leader that has replayed its log. */
   get size (): PendingSize {
     const { log } = this.replica
     if (!this.isReady) return nothingPending
@@ -294,7 +294,7 @@ export class PendingMessages extends Pending {
     const isWriting = this.relocation.isRunning || (this.#deliveries.isBusy && !this.space.isShortForDeliveries)
     this.relocation.window.advance()
     this.#deliveries.window.advance()
-    // Only a fresh measurement may reject a commit.
+    // Measure again before the queued commits of half messages are rejected for lack of disk space.
     if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
     this.space.watch(store, appendedBytes, isWriting, now, out)
     this.#deliveries.advance(store, out)
@@ -307,7 +307,8 @@ export class PendingMessages extends Pending {
   }
 
   /**
-   * Registers rows for a retry. The wheel reports them at once, unless they were rescheduled or the clock was set back.
+   * Registers rows with the timing wheel again after a failure. The wheel reports them as due immediately, unless they
+   * were rescheduled or the clock was set back.
    */
   #retry (rows: readonly number[]): void {
     for (const row of rows) if (this.store!.rows.state(row) !== 0) this.#alarms.set(row)

@@ -43,11 +43,14 @@ export abstract class Pending implements RowsWatcher {
   protected term = 0
   /** The log end offset when this replica became the leader. */
   #ledFrom = 0
-  /** Whether the leader is established and has replayed the log up to `#ledFrom`, so that it may write to its rows. */
+  /**
+   * Whether this replica leads, knows all commits of earlier leaders, and has replayed the log up to `#ledFrom`. Only
+   * then may it write entries that change pending messages or jobs.
+   */
   protected isReady = false
   /** Whether a truncation has reset the store, which invalidates all state about its rows. */
   #isReset = false
-  /** Whether more rows have to move before the table is small again. */
+  /** Whether the row table is being shrunk, and more rows may have to be renumbered. */
   #isCompacting = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
@@ -70,7 +73,7 @@ export abstract class Pending implements RowsWatcher {
   abstract endTurn (out: Outbox, now: number): void
   abstract set (row: number): void
   abstract ended (row: number, id: number, outcome: PendingStatus): void
-  /** Called when the leader has become ready. */
+  /** Called when this replica leads and has replayed all entries of earlier leaders, so that it may write its own. */
   protected abstract begin (out: Outbox): void
   /** Continues any work that has become possible. Called after each event, on every replica. */
   protected abstract progress (out: Outbox, now: number): void
@@ -83,7 +86,7 @@ export abstract class Pending implements RowsWatcher {
     return this.replay?.store
   }
 
-  /** The bytes of the pending messages in segments that consumers can still read. */
+  /** The total size of the pending messages that are stored in segments which consumers can still read. */
   get hiddenBytes (): number {
     const rows = this.store?.rows
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
@@ -166,8 +169,8 @@ export abstract class Pending implements RowsWatcher {
   }
 
   /**
-   * Releases the files that no pending message needs, and relocates messages out of mostly dead ones. Call it
-   * periodically.
+   * Releases the segment files that no pending message needs. On the leader, it also starts to copy the remaining
+   * messages out of old segments that hold few of them. Call it periodically.
    * @param isCompacted  see {@link KeptFiles.release}
    */
   releaseFiles (out: Outbox, isCompacted = false): void {
@@ -205,7 +208,7 @@ export abstract class Pending implements RowsWatcher {
   }
 
   async close (): Promise<void> {
-    // Release the relocation's share of the thread's write window.
+    // Release the bytes that an unfinished relocation has reserved in the thread's limit on writes in flight.
     this.relocation.stop()
     await this.replay?.close()
   }

@@ -36,7 +36,7 @@ import { describeGone, describeRow } from './describe-row.ts'
 
 const queriesMax = 1000
 export const listedMax = 1000
-/** The rows that one turn examines. The turn's last request may exceed this limit. */
+/** The maximum number of rows that requests examine in one event loop turn. The turn's last request may exceed it. */
 const rowsPerTurnMax = 16_384
 
 /** A request that does not have a result for each of its messages yet. */
@@ -89,7 +89,7 @@ export class Queries {
     out.turnEnd()
   }
 
-  /** Whether the oldest request can be served now, or entries are waiting to be appended for rows that were freed. */
+  /** Whether {@link respond} has work: the oldest request can be served, or collected entries can be appended. */
   isDue (store: PendingStore): boolean {
     return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#waiting.hasReady(store.end)
   }
@@ -178,7 +178,7 @@ export class Queries {
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
-      // If the row still exists after a commit, its body could not be read or the log had no space for it.
+      // If a half message is still pending after its `commit`, its body was unreadable or could not be appended.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
       this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
     })

@@ -12,12 +12,18 @@ import type { Rows } from '../../pending/rows.ts'
 import type { PendingLog } from './ports.ts'
 import type { DiskSpace } from './disk-space.ts'
 
-/** Dead bytes may exceed live bytes by the slack: the smaller of this size and this number of segments. */
+/**
+ * Old segments are worth emptying only if their dead bytes exceed their pending bytes by a margin, the *slack*. The
+ * slack is the smaller of this many bytes and the size of `slackSegmentsMax` full segments.
+ */
 const slackBytesMax = 32 << 20
 const slackSegmentsMax = 4
-/** A small file counts as a fixed fraction of the slack, so that a few messages keep at most this many files. */
+/**
+ * Each segment counts as at least `1 / slackFilesMax` of the slack, however small it is. A few pending messages can
+ * therefore keep only about this many small files from being deleted.
+ */
 const slackFilesMax = 8
-/** When disk space is short, a run is relocated if it has one dead byte for this many live bytes. */
+/** When disk space is short, old segments are emptied even if that frees only one byte per this many copied bytes. */
 const livePerDeadMax = 32
 
 export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>

@@ -28,12 +28,12 @@ import { WriteWindow } from './write-window.ts'
 
 const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
-/** The files that one batch may read from. All of them are open during the read. */
+/** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
-/** The row numbers that one step examines. */
+/** The maximum number of rows that one step examines. */
 const stepRows = 65_536
 const pauseMs = 1
-/** The retry interval while the write window is full or the disk must be measured again. */
+/** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
 /** The size of the entry for a message or job with short names. */
 const typicalEntryBytes = 56
@@ -80,8 +80,9 @@ export class Relocation {
   /** The oldest segment of the previous round. */
   #oldest = -1
   /**
-   * The largest average entry size of any batch so far. If long idempotency keys counted as dead bytes, their messages
-   * would be relocated again and again.
+   * The estimated size of a message's log entry without its body: the largest average of any batch so far. With too low
+   * an estimate, long idempotency keys would count as reclaimable space, and their messages would be copied again and
+   * again.
    */
   #entryBytes = typicalEntryBytes
 
@@ -98,12 +99,13 @@ export class Relocation {
     return this.#round !== undefined
   }
 
-  /** Starts a round if one is worthwhile. Call it periodically. */
+  /** Starts to copy the pending messages out of old segments, if that frees enough space. Call it periodically. */
   check (store: PendingStore, out: Outbox): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
     const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes)
     if (ends.length === 0) return
-    // While a busy, open or unreadable message holds the oldest file, emptying later ones frees nothing.
+    // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
+    // so emptying later ones would free nothing.
     const { oldestSegment } = store.rows
     this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
     this.#oldest = oldestSegment
@@ -130,7 +132,8 @@ export class Relocation {
   }
 
   /**
-   * Picks the next messages to relocate. Busy and open rows are skipped: they end anyway, or the next round finds them.
+   * Picks the next messages to copy, and starts reading their bodies. It skips rows with an entry in flight or in an
+   * open transaction: they either end soon, or the next round finds them.
    */
   #step (round: Round, store: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend || this.#space.relocationBytes <= 0) {

@@ -7,7 +7,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReplica } from './ports.ts'
 import type { PendingReads } from './reads.ts'
 
-/** Bodies with a smaller gap between them are read as one. */
+/** Two bodies that are at most this many bytes apart in a file are fetched with one read. */
 const gapBytesMax = 8192
 /**
  * Limits the total of all gaps in one read. Gaps use memory too, and could be a hundred times larger than the bodies.
@@ -47,7 +47,7 @@ interface Part {
 }
 
 export interface BodiesRead extends Effect {
-  /** The memory that the read takes besides the bodies. */
+  /** The number of bytes between the bodies that are read along with them, and so take memory too. */
   readonly gapsBytes: number
 }
 

@@ -8,7 +8,8 @@ const messageWork = 1024
 
 export class TurnShare {
   /**
-   * The total bytes that the thread's partitions have picked to deliver or relocate, counted by {@link WriteWindow}.
+   * The total number of bytes that the thread's partitions have ever reserved in a {@link WriteWindow}, to deliver
+   * pending messages or to copy them out of old segments.
    */
   takenBytes = 0
   /** The part of `takenBytes` that is not durable yet. */

@@ -5,7 +5,7 @@
 import type { PendingLog } from './ports.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** The same limit as for producers' batches. Tests lower it. */
+/** The maximum number of bytes in flight per thread, the same as for producers' batches. Tests lower it. */
 export const windowLimits = { threadBytesMax: 64 << 20 }
 
 export class WriteWindow {
@@ -20,7 +20,10 @@ export class WriteWindow {
     this.#share = share
   }
 
-  /** Half of the limit is reserved for writers with nothing in flight, so that a burst holds up no other partition. */
+  /**
+   * Whether another write may start. A writer that already has bytes in flight stops when the thread has used half of
+   * its limit, so that its burst holds up no other partition.
+   */
   get isOpen (): boolean {
     return this.#share.inFlightBytes < windowLimits.threadBytesMax / (this.#bytes === 0 ? 1 : 2)
   }
@@ -36,7 +39,7 @@ export class WriteWindow {
     this.#appended.push({ end: this.#log.logEndOffset, bytes })
   }
 
-  /** Call it when more of the log may be durable. */
+  /** Releases the reserved bytes of the writes that are durable now. Call it when the durable end may have moved. */
   advance (): void {
     while (this.#appended.length > 0 && this.#appended[0]!.end <= this.#log.durableEndOffset) {
       this.#add(-this.#appended.shift()!.bytes)
