@@ -6,7 +6,7 @@ import { ClosedError } from './errors/connection-error.ts'
 import { RingMQError } from './errors/error.ts'
 
 const waitingBytesMax = 256 * 2 ** 20
-/** The estimated memory of a call, excluding its payload. */
+/** The estimated number of bytes of memory that a call uses, excluding its payload. */
 const callBytes = 300
 
 export class Admission {
@@ -21,7 +21,7 @@ export class Admission {
   }
 
   /**
-   * Admits a call. It must be followed by {@link leave} with the same number of bytes.
+   * Counts a call as in flight, or rejects it. An admitted call must end with {@link leave}, with the same `bytes`.
    * @param isPart  whether this is a step of a call that was admitted earlier, and so is admitted even after
    *   {@link close}
    * @throws RingMQError  TOO_MANY_WAITING, CLOSED

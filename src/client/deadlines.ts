@@ -20,10 +20,11 @@ const retryBackOff: BackOff = { firstMs: 50, msMax: 1000 }
 /** A timer that fires at least this late shows that the event loop was blocked. */
 const lateMsMin = 100
 /**
- * The longest extension of a deadline. It suffices to finish a request that a blocked process could not write or read.
+ * The longest extension of a deadline that passed while the event loop was blocked. It suffices to finish a request
+ * that the process could not write or read in the meantime.
  */
 const graceMsMax = 1000
-/** The fraction of the client's timeout that is sent to the broker, so that the broker times out first. */
+/** A request's `timeoutMs` field is this fraction of the client's own wait, so that the broker times out first. */
 const brokerShare = 0.8
 
 /** Whether the same request may succeed later. */
@@ -74,8 +75,9 @@ export async function beforeDeadline<T> (step: Promise<T>, atMs: number, failure
 }
 
 /**
- * Marks a step of an attempt that may be abandoned at the deadline: a lookup, or a request that is already sent and
- * whose outcome the caller treats as unknown after a retriable error.
+ * Wraps a step of an attempt so that a retry stops waiting for it at the call's deadline. The step keeps running. So it
+ * must be a lookup, or a request that is already sent and whose outcome the caller treats as unknown after a retriable
+ * error.
  */
 export type InTime = <T>(step: Promise<T>) => Promise<T>
 
@@ -94,7 +96,10 @@ export const fillingShare = 0.1
 
 const toItsEnd: InTime = step => step
 
-/** Returns the deadline policy for an attempt. During an outage even the first attempt is treated as a retry. */
+/**
+ * Returns the wrapper for the steps of an attempt. Without an outage, it lets them run to completion. During an outage,
+ * it rejects with the outage's error at the deadline.
+ */
 export function inTimeFor (outage: Outage | undefined): InTime {
   return outage === undefined ? toItsEnd : async step => await beforeDeadline(step, outage.deadlineMs, outage.failure)
 }

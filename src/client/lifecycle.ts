@@ -15,7 +15,9 @@ export type LifecycleState = 'running' | 'draining' | 'closed'
 export interface LifecycleSteps {
   /** Resolves when the work in flight has ended. The lifecycle stops waiting for it when `expired` is aborted. */
   readonly drain: () => Promise<void>
-  /** Frees connections and timers. It runs once, also after a drain that failed or expired, and must end promptly. */
+  /**
+   * Frees connections and timers. It runs once after `drain`, even if that failed or timed out, and must end promptly.
+   */
   readonly release?: (() => void | Promise<void>) | undefined
 }
 

@@ -36,7 +36,10 @@ export interface OpenClient {
   readonly produceOrdered: (settings: ProducerSettings) => OrderedWriter
   /** Resolves after the stop signal, when the member has left its group. */
   readonly consume: (options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) => Promise<void>
-  /** The delivery modes. They are provided here so that the eagerly loaded consumer modules stay small. */
+  /**
+   * The classes that pass messages to handlers. The consumer modules load with the package, so they get these classes
+   * from here instead of importing them.
+   */
   readonly works: typeof works
   readonly readTopic: (options: TopicReadingOptions) => Promise<TopicReading>
   readonly followTable: (options: TableFollowerOptions) => TableFollower

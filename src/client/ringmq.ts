@@ -23,7 +23,10 @@ import { type TransactionOptions, TransactionProducer } from './half/transaction
 import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 
-/** The size of each producer cache. A program needs few producers, as the cluster remembers each id for days. */
+/**
+ * The maximum number of producers in each cache. A program should use few producers anyway, because the cluster
+ * remembers each producer id for days.
+ */
 const producersMax = 1000
 
 /**
@@ -41,7 +44,10 @@ export class RingMQ {
   /** The cached ordered producers, oldest first, keyed by their settings. */
   readonly #orderedProducers = new Map<string, OrderedProducer>()
   #opened: Promise<OpenClient> | undefined
-  /** Resolves when all calls that have waited for the client's modules are admitted. */
+  /**
+   * Resolves when the calls that waited for the implementation to load count as in flight, so `close` can wait for
+   * them.
+   */
   #admitted: Promise<unknown> | undefined
   readonly #runs: Runs = new Runs('client', undefined, {
     drain: async () => {
@@ -217,9 +223,9 @@ export class RingMQ {
   }
 
   /**
-   * Closes the client. It first drains the consumers, whose running handlers can still use the client. Then it waits
-   * for all calls in flight and closes the connections. Later calls fail with the code `CLOSED`. It is safe to call it
-   * more than once, or from within a handler.
+   * Closes the client. It first stops the consumers and waits for their running handlers, which can still use the
+   * client. Then it waits for all calls in flight and closes the connections. Later calls fail with the code `CLOSED`.
+   * It is safe to call it more than once, or from within a handler.
    *
    * @example process.once('SIGTERM', () => client.close({ timeout: '25s' }))
    */

@@ -31,7 +31,10 @@ export interface RunSignals {
   readonly expired: AbortSignal
 }
 
-/** A run in which the program pulls messages in its own loop. That loop may be the very code that awaits `close`. */
+/**
+ * A consuming call in which the program pulls messages, with `for await` or `poll`. The program may await `close`
+ * inside that loop, so `close` cannot wait without limit for the loop to ask for the next message.
+ */
 export interface PulledRun {
   /** After a `close` without a timeout, the program has this long to ask for the next message. */
   readonly graceMs: number
@@ -54,16 +57,22 @@ interface Run {
   readonly expires: boolean
 }
 
-/** After the timeout of a `close`, a run has this long to commit its finished work and leave its group. */
+/** After `close` has timed out, a consumer has this long to commit its finished work and leave its group. */
 const lastRequestsMs = 500
 /**
- * The minimum grace period when a client closes. Unlike a consumer, a client is usually closed from outside the
- * program's loop, whose body may be sending at that moment.
+ * The minimum time that a closing client gives a `for await` or `poll` loop to finish its current messages. Unlike a
+ * consumer, a client is usually closed from outside that loop, whose body may be sending at that moment.
  */
 const clientGraceMsMin = 2000
-/** If a run lasts this long after one of its own handlers called `close`, it is assumed to be waiting for that call. */
+/**
+ * If a handler calls `close` and its consumer has not ended after this time, the handler is assumed to be awaiting that
+ * call. `close` then resolves early to avoid a deadlock.
+ */
 const ownHandlerMs = 500
-/** The same limit for a loop over messages, where a `close` from inside the loop cannot be told from any other. */
+/**
+ * `close` resolves early if a `for await` or `poll` loop has not ended after this time. The loop's body may be awaiting
+ * `close`, and such a call cannot be told from one outside the loop.
+ */
 const ownLoopMs = 10_000
 
 /** The runs that the current async context belongs to. They nest, as when a consumer's handler runs a transaction. */
@@ -157,8 +166,8 @@ export class Runs {
   }
 
   /**
-   * Resolves when everything is closed. If the drain may be waiting for the caller, it resolves earlier to avoid a
-   * deadlock, and the drain continues.
+   * Resolves when everything is closed. If the caller may itself be a handler or loop that the shutdown waits for, it
+   * resolves earlier to avoid a deadlock, and the shutdown continues in the background.
    */
   async close (options?: CloseOptions): Promise<void> {
     const timeoutMs = timeoutOf(options)

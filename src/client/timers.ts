@@ -1,4 +1,4 @@
-/** Timers for waits of any length. Node.js fires a timer of more than 2^31 - 1 ms (24.8 days) at once. */
+/** Timers for waits of any length. Node.js's own timers fire immediately if set for over 2^31 - 1 ms (24.8 days). */
 
 const timerMsMax = 2 ** 31 - 1
 

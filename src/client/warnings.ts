@@ -1,6 +1,9 @@
 /** Warns of a mistake in the program that the SDK tolerates, because earlier versions did. */
 
-/** The number of distinct warnings is limited, because a program may use data as field names. */
+/**
+ * The maximum number of distinct warnings. Each unknown message field causes its own warning, and a program that uses
+ * data as field names would produce them without end.
+ */
 const warningsMax = 100
 const warned = new Set<string>()
 

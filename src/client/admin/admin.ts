@@ -212,8 +212,8 @@ export class Admin {
   }
 
   /**
-   * Runs an operation that changes the cluster. A retry could fail although the first attempt succeeded, so only the
-   * search for a live broker is retried.
+   * Runs an operation that changes the cluster. Only the search for a live broker is retried: repeating an operation
+   * whose response was lost could report an error, such as TOPIC_ALREADY_EXISTS, although it succeeded.
    */
   async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client => {

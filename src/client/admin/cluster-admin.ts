@@ -45,7 +45,7 @@ interface InTopic {
   readonly partition: number
 }
 
-/** The maximum number of reassignments in one request, all of which the controller commits at once. */
+/** The maximum number of reassignments in one request. The controller commits those of one request together. */
 const movesAtOnce = 1000
 
 export class ClusterAdmin {
@@ -130,7 +130,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Starts draining a broker, or lets it take partitions again.
+   * Starts draining a broker, which moves its replicas to other brokers. If `drain` is false, the broker may take
+   * replicas again.
    * @returns the number of replicas that the broker still holds
    */
   async drain (brokerId: number, drain: boolean): Promise<number> {

@@ -114,10 +114,10 @@ export class GroupAdmin {
         coordinator,
         assignor: protocolData,
         members: members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
-          // Brokers format the host as Java does, with a leading slash.
           id: memberId,
           instanceId: groupInstanceId,
           clientId,
+          // Brokers format the host as Java does, with a leading slash.
           host: clientHost.replace(/^\//, ''),
           assignment: assignedTopics(memberAssignment)
         }))
@@ -200,7 +200,7 @@ export class GroupAdmin {
 
   /**
    * Retries `attempt` until the timeout while coordinators are moving, loading or unreachable. If no broker responds at
-   * the start, the call fails at once.
+   * the start, the call fails without retries.
    */
   async #retrying<T> (attempt: (brokers: readonly BrokerInfo[]) => Promise<T>): Promise<T> {
     let known: readonly BrokerInfo[] | undefined = await this.#cluster.brokers()

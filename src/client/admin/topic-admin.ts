@@ -6,7 +6,7 @@ import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 
-/** The response to DeleteRecords has no error message. */
+/** The text for POLICY_VIOLATION. The client supplies it, because a DeleteRecords response has no error message. */
 const compactedOnly =
   'messages can be deleted by offset only if the cleanup.policy of a compacted topic includes delete'
 

@@ -32,7 +32,7 @@ export interface TransactionInfo {
   readonly coordinator: BrokerInfo
 }
 
-/** A partition that an open transaction holds back. */
+/** A partition in which an open transaction holds back read-committed consumers. */
 export interface HeldPartition {
   readonly topic: string
   readonly partition: number
@@ -112,7 +112,7 @@ export class TransactionAdmin {
     return names
   }
 
-  /** Requests the offsets of all participants of the transaction from their leaders. */
+  /** Returns the transaction's first offset, the last stable offset and the end offset in each of its partitions. */
   async held ({ topics, producerId }: TransactionInfo): Promise<HeldPartition[]> {
     return await this.#retrying(async () => {
       const known = new Map(

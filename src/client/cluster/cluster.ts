@@ -24,7 +24,7 @@ export interface PartitionInfo {
   readonly leaderEpoch: number
   /** The ids of the brokers that hold a replica. */
   readonly replicas: readonly number[]
-  /** The ids of the in-sync replicas, which have all acknowledged messages. */
+  /** The ids of the in-sync replicas. Each of them has every acknowledged message. */
   readonly inSync: readonly number[]
   /** The ids of the replicas that are unreachable. */
   readonly offline: readonly number[]
@@ -176,7 +176,10 @@ export class Cluster {
     return await connection.opened()
   }
 
-  /** Returns a broker's address. `namedAs` is its node id for error messages, unless it is a bootstrap address. */
+  /**
+   * Returns a broker's address, and as `namedAs` the node id to show in error messages. `namedAs` is undefined if the
+   * address is one of the bootstrap addresses.
+   */
   #addressOf (node: number): { address: HostPort, namedAs: number | undefined } {
     const address = this.#nodes.get(node)
     if (address === undefined) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
@@ -195,8 +198,8 @@ export class Cluster {
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs, clientId } = this
       connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
-      // Move the entry to the end. `any` prefers the oldest connection, because a new connection to a frozen broker
-      // looks healthy.
+      // Move the entry to the end of the map, so that `any` tries older connections first. A new connection looks
+      // healthy even if its broker is frozen.
       this.#connections.delete(name)
       this.#connections.set(name, connection)
     }
@@ -395,7 +398,7 @@ export class Cluster {
     })
   }
 
-  /** Closes all connections at once. Requests in flight fail with a {@link ClosedError}. */
+  /** Closes all connections without waiting. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
     for (const connection of [...this.#connections.values(), ...this.#dedicated]) connection.close()

@@ -40,7 +40,10 @@ interface Waiting {
   readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: unknown }
   readonly resolve: (response: any) => void
   readonly reject: (error: Error) => void
-  /** Infinity once the request has timed out. The entry stays in the queue, because its response may still arrive. */
+  /**
+   * When the request times out, or Infinity once it has. A request that timed out stays in the queue, because its
+   * response may still arrive.
+   */
   deadlineMs: number
 }
 
@@ -68,7 +71,7 @@ export class Connection {
 
   readonly #opened = Promise.withResolvers<this>()
 
-  /** Starts to connect. Requests can be sent at once. */
+  /** Starts to connect. The caller need not wait for the connection before sending requests. */
   constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId }: ConnectionOptions) {
     this.address = address
     this.#node = node
@@ -165,7 +168,8 @@ export class Connection {
   }
 
   /**
-   * Enforces the limits that had expired by `atMs`. A later limit gets a new timer, which detects a blocked event loop.
+   * Enforces the timeouts that had expired by `atMs`, the time for which this check was scheduled. A timeout that
+   * expired since then gets its own timer, which grants extra time if the event loop was blocked.
    */
   #check (atMs: number): void {
     this.#checkAtMs = Infinity

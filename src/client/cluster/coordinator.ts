@@ -56,7 +56,8 @@ export class Coordinator {
         const connection = await inTime(this.#cluster.to(coordinator.id))
         return await inTime(request(connection, coordinator))
       } catch (error) {
-        // A failed lookup is not cached either, because the cluster may have such a coordinator later.
+        // Forget the coordinator if it has moved or is unreachable. Also forget a failed lookup, which may succeed
+        // later.
         if (this.#known === known && (coordinator === undefined || isMove(error))) this.#known = undefined
         throw error
       }

@@ -1,7 +1,7 @@
 /**
  * Sends the requests that RingMQ adds to the Kafka protocol. ApiVersions does not list them, because some clients fail
- * on unknown API keys. A broker closes the connection when it gets an unknown request, but also when it shuts down. So
- * the client checks the broker's features only after a connection was closed.
+ * on unknown API keys. A broker closes the connection when it gets an unknown request, but also when it shuts down. To
+ * tell these cases apart, the client asks for the broker's feature level after the connection was closed.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'

@@ -14,7 +14,7 @@ export interface KnownTopic extends TopicInfo {
 /** Cached metadata expires after this time, because partitions may have been added. */
 const ageMsMax = 300_000
 const topicsMax = 10_000
-/** How long an unknown topic is retried, because a new topic takes a moment to reach all brokers. */
+/** How long the lookup of an unknown topic is retried, because a new topic takes a moment to reach all brokers. */
 export const unknownMsMax = 1000
 
 export class TopicRouter {

@@ -65,7 +65,7 @@ export interface FetchedPartition {
   readonly errorCode: number
   /** Record batches. The first may begin below the requested offset, and the last may be truncated. */
   readonly records: Uint8Array
-  /** The exclusive end of the offsets that the fetch's isolation level could read. */
+  /** The last stable offset for a read-committed fetch, and otherwise the high watermark. */
   readonly readableEnd: number
 }
 

@@ -15,7 +15,10 @@ export class AssignmentOffsets {
   readonly giveUp: AbortSignal
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
-  /** The seeks that no manual commit has followed yet. After a failure the consumer rewinds to them. */
+  /**
+   * With manual commits, the last seek in each partition that has had no commit since. After a failure the partition
+   * restarts at this offset instead of the committed one.
+   */
   readonly #seeks = new Map<string, NextOffset>()
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
@@ -38,7 +41,7 @@ export class AssignmentOffsets {
     return this.#finished
   }
 
-  /** The progress that only the program may commit. */
+  /** With manual commits, the offsets that the partitions have reached, whether or not the program committed them. */
   get uncommitted (): NextOffset[] {
     return [...this.#positions.values()]
   }

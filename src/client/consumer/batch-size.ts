@@ -1,7 +1,7 @@
 /**
- * Adapts the batch size to the handler's speed. When a handler took so long that its work was lost, the size drops to
- * one message, and then doubles while that is safe. Otherwise the same batch would be redelivered and time out for
- * ever.
+ * Adapts the batch size to the handler's speed. If a handler is so slow that its result can no longer be committed, the
+ * size drops to one message. It then doubles after each full batch that is processed fast enough. With a fixed size,
+ * the same batch would be redelivered and time out for ever.
  */
 import { systemClock } from '../../base/clock.ts'
 
@@ -15,7 +15,9 @@ export class BatchSize {
   #startedMs = 0
   #successes = 0
 
-  /** @param limitMs  the time after which a handler may lose its work */
+  /**
+   * @param limitMs  how long a handler can run before a session, rebalance or transaction timeout may void its result
+   */
   constructor (messagesMax: number, limitMs: number) {
     this.#messagesMax = this.#size = messagesMax
     this.#limitMs = limitMs
@@ -41,7 +43,7 @@ export class BatchSize {
     this.#successes = 0
   }
 
-  /** Whether twice as many messages would have come close to the time limit. */
+  /** Whether the batch took over a third of the time limit, so that one of twice the size would come close to it. */
   #wasSlow (): boolean {
     return systemClock.monotonicMs() - this.#startedMs > this.#limitMs / 3
   }

@@ -49,7 +49,9 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOp
   readonly control: PartitionControl
   /** Awaited before the first message of a generation. An error that it throws counts as a handler failure. */
   readonly onAssigned?: ((assignment: Assignment) => void | Promise<void>) | undefined
-  /** Awaited before the partitions are handed over, provided that the group still waits for this member. */
+  /**
+   * Awaited before the member rejoins or leaves. If the group has evicted it, others may already own its partitions.
+   */
   readonly onRevoked?: ((assignment: Assignment) => void | Promise<void>) | undefined
 }
 
@@ -83,16 +85,16 @@ export interface Reading extends Assignment {
   readonly feed: MessageFeed
   readonly context: WorkContext
   readonly turns: EventLoopTurns
-  /** Aborted when no further message may be handed to a handler. */
+  /** Aborted when this pass ends, after which no further message may be handed to a handler. */
   readonly over: AbortSignal
-  /** Aborted when running handlers must not be waited for any longer. */
+  /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
   readonly expired: AbortSignal
 }
 
 export interface ReadingWork {
   /** The maximum size of the next batch, if it is below the consumer's limit. */
   readonly messagesMax?: number
-  /** Resolves when the next batch can be accepted. */
+  /** Processes or queues a batch, and resolves when the caller may pass the next one. */
   process(batch: MessageBatch): Promise<void>
   /** Resolves when no handler is running and the offsets of all finished messages are committed. */
   finish?(): Promise<void>
@@ -236,7 +238,10 @@ export class ConsumerLoop {
     await this.#seek(generation, offsets)
   }
 
-  /** Applies the program's pauses to a feed, now and after each change. @returns a function that unsubscribes */
+  /**
+   * Pauses and resumes the feed's partitions as the program requests. A new pause or a seek calls `interrupt` instead.
+   * @returns a function that stops following these requests
+   */
   #followControl (feed: MessageFeed, interrupt: () => void): () => void {
     const { control } = this.#options
     const paused = new Set(feed.sources.filter(source => control.isPaused(source)))
@@ -268,7 +273,7 @@ export class ConsumerLoop {
     this.#assignment = assignment
   }
 
-  /** Notifies the program that its partitions are revoked. They are lost even if the listener fails. */
+  /** Calls `onRevoked`. If that listener fails, the error is reported and the member gives up its partitions anyway. */
   async #revoke (): Promise<void> {
     if (this.#assignment === undefined) return
     const assignment = this.#assignment

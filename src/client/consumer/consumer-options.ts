@@ -19,7 +19,8 @@ import { UncommittedError } from './failure-policy.ts'
 import { portedOptions, portedToGroup } from '../ported-options.ts'
 import type { TransactionIdOptions } from '../producer/producer-options.ts'
 
-// With any other result type, TypeScript cannot infer the type of a consumer whose listener refers to that consumer.
+// The listener returns `any`. With another return type, TypeScript cannot infer the type of a consumer whose listener
+// refers to that consumer.
 /** Receives a consumer's partitions. If it returns a promise, the consumer awaits it. */
 export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
 
@@ -80,8 +81,8 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
   extends GroupOptions<Key, Value>, TransactionIdOptions
 {
   /**
-   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over at
-   * once. By default the id is random, so recovery waits for the `sessionTimeout` and for the `timeout` of any
+   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over
+   * immediately. By default the id is random, so recovery waits for the `sessionTimeout` and for the `timeout` of any
    * transaction that the crash left open.
    */
   readonly transactionalId?: string | undefined

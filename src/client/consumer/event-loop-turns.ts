@@ -9,7 +9,10 @@
 import { systemClock } from '../../base/clock.ts'
 
 const sliceMs = 10
-/** Reading the clock costs a tenth of a fast handler, so it is skipped for a few calls after a streak of fast ones. */
+/**
+ * After this many fast calls in a row, as many further calls skip reading the clock. A clock read costs a tenth as much
+ * as a fast handler.
+ */
 const fastCalls = 16
 const fastMs = 0.1
 
@@ -37,7 +40,7 @@ export class EventLoopTurns {
     return false
   }
 
-  /** Resolves after the event loop has turned. Concurrent callers share the turn, and the slice that follows it. */
+  /** Resolves in the next turn of the event loop, which starts a new time slice. Concurrent callers share one wait. */
   next (): Promise<void> {
     return (this.#turn ??= new Promise(resolve => setImmediate(() => {
       this.#turn = undefined

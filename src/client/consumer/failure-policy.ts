@@ -25,7 +25,10 @@ export class FinalFailure {
   }
 }
 
-/** Wraps an error of the consumer itself that uses up no retry, although the same error from a handler would. */
+/**
+ * Wraps an error of the consumer itself so that it does not count towards `retries`. The same error would count if a
+ * handler threw it.
+ */
 export class PassingFailure {
   readonly error: unknown
 
@@ -109,7 +112,10 @@ export async function outlastOutage<T> (
 
 const errorOf = (failure: unknown): unknown => failure instanceof PassingFailure ? failure.error : failure
 
-/** Whether an error is transient. The timeout of a transaction that the handler runs counts as a handler failure. */
+/**
+ * Whether an error is transient, and so does not count towards `retries`. TRANSACTION_TIMEOUT is retriable but does
+ * count, because it means that a transaction in the handler was too slow.
+ */
 const isPassing = (error: unknown): error is RingMQError =>
   error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' &&
   (error.canRetry || error.code === 'OUTCOME_UNKNOWN')

@@ -18,7 +18,10 @@ interface Range {
   end: number
 }
 
-/** Brokers accept 4,096 bytes of metadata, and a retrying consumer needs some of them for its start mark. */
+/**
+ * The length at which the list of finished messages is cut off. Brokers accept 4,096 bytes of offset metadata, and a
+ * retrying consumer needs some of them to detect crashes (see `start-marks.ts`).
+ */
 const listBytesMax = 4000
 const listPattern = /(?:^| )ringmq-done=(\d{1,16}):([\d,]+)$/
 
@@ -57,7 +60,7 @@ export class FinishedOffsets {
     this.#ranges.clear()
   }
 
-  /** Returns the offset with the finished messages after it listed in its metadata, and forgets those before it. */
+  /** Returns `next` with metadata that lists the finished messages beyond it. Those below it are forgotten. */
   listedIn (next: NextOffset): NextOffset {
     const name = partitionName(next)
     const ranges = merged(this.#ranges.get(name) ?? [], next.offset)
@@ -88,7 +91,7 @@ function rangesOf (base: number, text: string): Range[] {
   return ranges
 }
 
-/** Returns the parts of the ranges from `from` on, sorted and merged. */
+/** Returns the ranges sorted and merged, without the offsets below `from`. */
 function merged (ranges: readonly Range[], from: number): Range[] {
   const apart: Range[] = []
   for (const { start, end } of ranges.filter(({ end }) => end > from).sort((a, b) => a.start - b.start)) {

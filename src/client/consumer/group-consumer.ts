@@ -103,7 +103,7 @@ export abstract class GroupConsumer {
     await this.close()
   }
 
-  /** Runs one consuming call, which `close` drains. @internal */
+  /** Runs a consuming call such as `run` or `forEach`, which `close` stops and waits for. @internal */
   protected async consume (
     options: RunOptions,
     consume: (client: OpenClient, signals: RunSignals) => Promise<void>

@@ -40,7 +40,7 @@ import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 export interface GroupMemberOptions extends SessionOptions {
   readonly group: string
   readonly topics: readonly string[]
-  /** The static member id, or null. A member that joins with the same id replaces this one at once. */
+  /** The static member id, or null. A member that joins with the same id immediately replaces this one. */
   readonly instanceId: string | null
 }
 
@@ -95,7 +95,7 @@ export class GroupMember {
   }
 
   /**
-   * Joins the group, which can take as long as the handlers of other members run.
+   * Joins the group. This can take a long time, because other members finish their running handlers before they rejoin.
    * @returns the new generation, or undefined if the signal is aborted
    */
   async join (stop: AbortSignal): Promise<Generation | undefined> {
@@ -269,8 +269,8 @@ export class GroupMember {
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.request(async connection => {
         const isById = await this.#commitsById(connection)
-        // A rejection alone does not prove that a topic was deleted, because the coordinator may not know the topic
-        // yet.
+        // Check for deleted topics before a commit by name, and before a retry. A rejected commit alone does not prove
+        // a deletion, because the coordinator may not know a new topic yet.
         if (!isById || attempts++ > 0) {
           const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
           topics = topics.filter(({ name }) => !deleted.includes(name))

@@ -30,9 +30,12 @@ export interface SessionOptions {
 }
 
 const heartbeatsASession = 10
-/** A member learns of a rebalance only from a heartbeat response, so a long session must not make heartbeats rare. */
+/**
+ * The longest interval between heartbeats, however long the session timeout is. A member learns of a rebalance only
+ * from a heartbeat response.
+ */
 const intervalMsMax = 3000
-/** A heartbeat times out after a fraction of the session, which leaves time to find a new coordinator. */
+/** A heartbeat times out after the session timeout divided by this, which leaves time to find a new coordinator. */
 const attemptsASession = 3
 /** How often the group leader checks whether partitions were added. */
 const growthCheckMs = 30_000

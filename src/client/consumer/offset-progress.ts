@@ -14,7 +14,7 @@ import { sleep } from '../timers.ts'
 export interface TrackedMessage {
   readonly message: ConsumedMessage
   readonly partition: PartitionProgress
-  /** The message's sequence number within its partition, counted from the start of this reading. */
+  /** The number of messages of the same partition that this tracker took from the feed before this one. */
   readonly number: number
   isDone: boolean
   next: TrackedMessage | undefined
@@ -48,7 +48,10 @@ export class OffsetProgress {
   #committing: Promise<void> | undefined
   #isFinished = false
 
-  /** @param aheadMax  a partition is paused when this many messages follow its first unfinished one */
+  /**
+   * @param aheadMax  a partition is paused once it has delivered this many messages, counted from its first unfinished
+   *   one
+   */
   constructor (reading: Reading, aheadMax: number) {
     this.#reading = reading
     this.#aheadMax = aheadMax
@@ -58,7 +61,8 @@ export class OffsetProgress {
     for (const { topic, partition, offset } of next) this.#partitionOf(topic, partition).end = offset
     let partition: PartitionProgress | undefined
     const added: TrackedMessage[] = []
-    // With `map`, V8 drops the callback's optimized code at full garbage collections and has to compile it again.
+    // This is a loop rather than `map`, because V8 would discard the callback's optimized code at each full garbage
+    // collection and compile it again.
     for (const message of messages) {
       if (partition === undefined || partition.partition !== message.partition || partition.topic !== message.topic) {
         partition = this.#partitionOf(message.topic, message.partition)

@@ -29,7 +29,10 @@ export type MessageWorker<Key = Buffer, Value = Buffer> = (
   context: WorkContext
 ) => unknown
 
-/** A linked list of unfinished messages. Shifting an array would cost more than a fast handler. */
+/**
+ * The unfinished messages of one partition or key, which are processed in order. They form a linked list, because
+ * shifting an array would cost more than a fast handler.
+ */
 interface Sequence {
   readonly name: string
   first: TrackedMessage
@@ -74,7 +77,10 @@ export class OrderedWork implements ReadingWork {
     while (this.#workers < this.#options.concurrency && this.#ready.length > 0) this.#workOn()
   }
 
-  /** Returns the name of a message's sequence. When ordering by key, each message without a key has its own. */
+  /**
+   * Returns a name that all messages share which must stay in order with this one. When ordering by key, a message
+   * without a key gets a unique name.
+   */
   #nameOf ({ partition: { name }, message: { offset, key } }: TrackedMessage): string {
     if (this.#options.orderBy === 'partition') return name
     return key === null ? `${name}/${offset}` : `${name}:${key.toString('latin1')}`

@@ -8,7 +8,7 @@ export class PartitionControl {
    * The pause states, keyed by `TOPIC/PARTITION`, `TOPIC/`, or the empty string for all. The most specific key wins.
    */
   readonly #pauses = new Map<string, boolean>()
-  /** Maps a topic to the topic whose pause state it follows. */
+  /** Maps a topic, such as a retry topic, to the topic that it is paused and resumed together with. */
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
   /** Called after each change. */

@@ -32,12 +32,12 @@ interface Listing {
   isLast: boolean
 }
 
-/** The target for the number of messages held in memory, summed over all partitions. */
+/** The approximate number of messages that a listing holds in memory, summed over all partitions. */
 const listedMax = 10_000
 const pageMin = 10
 const pageMax = 1000
 
-/** Lists and counts delayed messages for a client. Each step is admitted as a call, so `close` waits for it. */
+/** Lists and counts delayed messages for a client. Each step counts as a call in flight, so `close` waits for it. */
 export class DelayedReports {
   readonly #router: TopicRouter
   readonly #admission: Admission
@@ -51,7 +51,7 @@ export class DelayedReports {
     const router = this.#router
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
-      // The program may leave its loop at any message, so no admission is held between two messages.
+      // The program may stop iterating at any message, so `close` must wait only for a step and not for the whole list.
       const { done, value } = await this.#admit(async () => {
         messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
         return await messages.next()

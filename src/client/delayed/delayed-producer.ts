@@ -294,7 +294,10 @@ const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOp
 const delayOptionNames = ['ownId', 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
-/** The fields that cause no warning. `ownId` is among them because a misplaced one is rejected with an error. */
+/**
+ * The message fields that cause no "has no effect" warning. `ownId` belongs in the options, but is listed here because
+ * a message that has it is rejected with an error instead.
+ */
 const delayedFields = [...produceFields, 'ownId']
 
 const ownIdBytesMax = 255

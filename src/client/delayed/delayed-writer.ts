@@ -51,7 +51,7 @@ const batchBytesMax = 1_000_000
  * this bound keeps that cheap.
  */
 const ownIdsMax = 500
-/** How often a message may be resent because other messages in its batch were rejected. */
+/** The maximum number of times that a message is sent while other messages cause its batch to be rejected. */
 const roundsMax = 2 * ownIdsMax
 
 export class DelayedWriter {
@@ -81,8 +81,7 @@ export class DelayedWriter {
   }
 
   /**
-   * Resolves when the message is stored. The call keeps little state while it waits, because that state is its whole
-   * memory cost.
+   * Resolves when the message is stored. Very many calls may be waiting, so each keeps as little state as possible.
    * @throws RingMQError
    */
   put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
@@ -95,12 +94,13 @@ export class DelayedWriter {
     )
   }
 
-  /** Like {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
+  /** Like {@link put}, for a caller that has its own tracing span. @param isPart  see {@link Admission.enter} */
   async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     try {
-      // An idempotency key is unique, and can be looked up, only in the partition that it hashes to.
+      // An idempotency key overrides the requested partition, because duplicate checks and lookups use only the
+      // partition that the key hashes to.
       const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
       let topic = this.#router.get(message.topic)
       // If the cached metadata lacks the partition, it may have been added since.

@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 
 const errorsMax = 8
-/** Texts are truncated to this length before secrets are masked. It is far more than is kept in the end. */
+/** Each error's text is cut to this length before it is searched for secrets. The final text is far shorter. */
 const searchedLengthMax = 8192
 
 /** Returns at most `bytesMax` bytes. A long message is cut so that its causes still fit. It never throws. */

@@ -15,14 +15,17 @@ export interface HalfMessage {
   readonly transactionId: string
   readonly topic: string
   readonly partition: number
-  /** `prepared` while the broker checks with the producer group, and `inDoubt` once an operator must decide. */
+  /**
+   * `prepared` while the broker still asks the producer group for the outcome, and `inDoubt` once it has given up and
+   * an operator must decide.
+   */
   readonly state: 'prepared' | 'inDoubt'
   /**
    * When the next check is due; it happens later if no producer is connected. For a message in doubt, this is roughly
    * when it entered that state.
    */
   readonly due: Date
-  /** The number of checks so far. */
+  /** The number of times that the broker has asked the producer group for the outcome. */
   readonly checks: number
   /** The size of the key, value and headers. */
   readonly bytes: number

@@ -39,11 +39,11 @@ export interface CheckOptions {
 type CheckRequest = RequestToWrite<typeof halfCheck>['topics']
 type CheckResult = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][number]
 
-/** The length of a round as a fraction of the response timeout. Each round refreshes the leaders and partitions. */
+/** The leaders and partitions are looked up again after polling for this fraction of the response timeout. */
 const waitShare = 0.5
 /**
- * The maximum number of checks per partition and poll. The program handles them sequentially, and the broker repeats a
- * check that is not decided in time.
+ * The maximum number of half messages that one poll returns per partition. It is small because the program checks them
+ * one after another, and the broker repeats a check if it gets no decision in time.
  */
 const messagesMax = 100
 

@@ -119,7 +119,10 @@ const nameBytesMax = 255
 export class TransactionProducer {
   readonly #options: TransactionOptions
   readonly #parts: Promise<TransactionParts>
-  /** The ids of the transactions that this producer is running. A check for one of them is premature. */
+  /**
+   * The ids of the local transactions that this producer is running. If the broker asks for the outcome of one of them,
+   * the producer reports `unknown`.
+   */
   readonly #open = new Set<string>()
 
   /** Get an instance from `client.transactionProducer()`. @internal */
@@ -129,7 +132,7 @@ export class TransactionProducer {
     this.#parts = load()
     const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
       await this.#check(transactionId, messageId, message)
-    // later calls get the error
+    // If loading fails, the producer's methods report the error.
     this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {})
   }
 
@@ -178,7 +181,8 @@ export class TransactionProducer {
     this.#open.add(transactionId)
     try {
       const parts = await this.#parts
-      // `close` waits for all three steps, and lets the listener use the client meanwhile.
+      // `close` waits until the message is stored, the listener has run and the decision is sent. The listener can use
+      // the client meanwhile.
       return await parts.handlers.track(async () => {
         const { id: messageId } = await unlessAborted(
           signal,

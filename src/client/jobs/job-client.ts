@@ -42,7 +42,10 @@ export interface ClaimedJob {
   readonly ttrMs: number
   /** The number of reservations, including this one. */
   readonly attempts: number
-  /** The number of reservations that ended through the TTR or a lost worker; always 0 below feature level 8. */
+  /**
+   * The number of reservations that ended because the time to run expired or the worker was lost. It is always 0 below
+   * feature level 8.
+   */
   readonly crashes: number
   readonly body: Uint8Array
 }
@@ -61,7 +64,8 @@ export interface ReserveJobs {
   /** How long to wait for the first job; 0 by default. */
   readonly waitMs?: number
   /**
-   * Ends the wait. Jobs that were reserved at that moment are still returned. In an outage the call ends within 2 s.
+   * Ends the wait. Jobs that the broker has already reserved for this call are still returned. If the broker does not
+   * respond, the call ends 2 s after the abort.
    */
   readonly signal?: AbortSignal | undefined
 }
@@ -197,7 +201,7 @@ export class JobClient {
     let open = [...jobs.keys()]
     let attempts = 0
     await this.#request(jobFinish, () => {
-      // From the second attempt on, a repeat may be due to an earlier attempt of this same call.
+      // On a retry, `isRepeated` may refer to an earlier attempt of this call, so only the first attempt reports it.
       attempts++
       return {
         jobs: open.map(index => {
@@ -223,8 +227,8 @@ export class JobClient {
   }
 
   /**
-   * Returns up to 1,000 of a tube's jobs that are next to leave a state, without reserving them. If the jobs are large
-   * it returns fewer, but at least one.
+   * Returns the jobs at the front of a tube's queue for the given state, without reserving them. It returns at most
+   * 1,000. If the jobs are large it returns fewer, but at least one if there is any.
    */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
     return (await this.#request(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs
@@ -270,8 +274,8 @@ export class JobClient {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
           isSent = true
           const inFlight = leader.watch(node, requestExtension(connection, api, request(), jobsFeature))
-          // Only a repeatable request is abandoned at the deadline. The call then fails with its previous error, which
-          // may wrongly imply that nothing was done.
+          // Only a repeatable request that is not a long poll is abandoned at the deadline. An abandoned call fails
+          // with the error of its previous attempt, which may wrongly imply that nothing was done.
           const response = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
           const isUnknown = !canRepeat && response.errorCode === ErrorCode.REQUEST_TIMED_OUT
           check(response.errorCode, response.errorMessage ?? (isUnknown ? unknownOutcome : null))

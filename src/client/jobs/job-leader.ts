@@ -30,7 +30,7 @@ export class JobLeader {
   #node = noLeader
   #finding: Promise<number> | undefined
   readonly #watched = new Set<Watched>()
-  /** The replicas with a probe in flight. */
+  /** The replicas that were asked for the current leader and have not responded yet. */
   readonly #inFlight = new Set<number>()
   #checks = 0
   #timer: NodeJS.Timeout | undefined

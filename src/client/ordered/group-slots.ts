@@ -1,7 +1,8 @@
 /**
- * Maps message groups to partitions through their slots. A cached slot resolves at once. The others are looked up in
- * the cluster, with one request per turn of the event loop. Messages that wait for a slot stay in order and do not
- * block other slots, so groups that have had messages before keep working while the cluster has no active controller.
+ * Maps message groups to partitions. A group's name hashes to a slot, and the cluster assigns each slot to a partition.
+ * A cached slot resolves synchronously. The others are looked up with one request per topic and turn of the event loop.
+ * Messages that wait for a slot stay in order and do not block other slots, so groups that have had messages before
+ * keep working while the cluster has no active controller.
  */
 import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
@@ -10,7 +11,7 @@ import { retrying } from '../deadlines.ts'
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
-/** A message that waits for its slot. Exactly one of the two methods is called, once. */
+/** A message that waits for the partition of its slot. Exactly one of the two methods is called, once. */
 export interface Waiter {
   found(partition: number): void
   failed(error: unknown): void
@@ -22,7 +23,8 @@ interface TopicSlots {
   /** The partition of each slot, or {@link unknown}. */
   readonly partitions: Uint16Array
   /**
-   * The waiters of each slot, in call order. Their senders count them against the admission limit, which bounds them.
+   * The messages that wait for each slot's partition, in call order. The client's memory limit for calls in flight
+   * bounds their number.
    */
   readonly waiting: Map<number, Waiter[]>
   /** The slots to include in the next request. */
@@ -30,7 +32,7 @@ interface TopicSlots {
 }
 
 const topicsMax = 1000
-/** Marks a slot that is not cached. No partition with slots has this number. */
+/** Marks a slot whose partition is not cached. Slots are assigned only to partitions below this number. */
 const unknown = slotPartitionsMax
 
 export class GroupSlots {

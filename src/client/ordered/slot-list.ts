@@ -9,8 +9,8 @@ import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 export interface OrderedTopic {
   readonly topic: string
   /**
-   * The number of slots in each partition. A slot usually holds one message group, but may hold several if there are
-   * thousands of groups.
+   * The number of slots that are assigned to each partition. Message groups are hashed to slots, so a slot usually
+   * holds one group, but may hold several if there are thousands of groups.
    */
   readonly slots: readonly number[]
 }

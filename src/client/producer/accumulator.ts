@@ -104,7 +104,10 @@ export class Accumulators<Batch, Result, L extends Accumulator<Batch, Result> = 
   readonly #dropped: () => void
   #count = 0
 
-  /** @param dropped  called after idle accumulators were dropped, so that their partitions may get new ones */
+  /**
+   * @param dropped  called after idle accumulators were dropped, together with any state they had, such as sequence
+   *   numbers
+   */
   constructor (dropped: () => void = () => {}) {
     this.#dropped = dropped
   }

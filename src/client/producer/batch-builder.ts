@@ -25,7 +25,9 @@ const noHeaders = new HeaderBlock()
 const bytesMin = 4096
 /** The bit in a batch's attributes that marks it as transactional. */
 const transactionalFlag = 0x10
-/** The timestamp delta must fit into a 32-bit varint. A record beyond this bound starts a new batch. */
+/**
+ * The largest timestamp delta in a batch, chosen to fit a 32-bit varint. A record with a larger one starts a new batch.
+ */
 const timestampDeltaMax = 2 ** 30
 
 export class BatchBuilder {

@@ -1,6 +1,9 @@
 /** Loads a producer's implementation on its first call. Calls reach the implementation in their original order. */
 export class LazyParts<Parts> {
-  /** Set once calls no longer need to wait. Hot paths check this field first to save a promise. */
+  /**
+   * The implementation, once it is loaded and no earlier call waits for it. Hot paths use it directly to save a
+   * promise.
+   */
   loaded: Parts | undefined
   readonly #load: () => Promise<Parts>
   #loading: Promise<Parts> | undefined

@@ -54,8 +54,9 @@ export class MessageWriter {
   }
 
   /**
-   * Resolves when the message is stored. The message is appended to its batch synchronously, unless the topic's
-   * metadata is not cached yet. The call keeps little state while it waits, because that state is most of its cost.
+   * Resolves when the message is stored. The message is appended to its batch synchronously, unless it or an earlier
+   * message must wait for the topic's metadata. Very many calls may be waiting, so each keeps as little state as
+   * possible.
    */
   send (message: RawSend, isPart = this.#options.isPart): Promise<SentMessage> {
     if (!tracesSends()) return this.sendUntraced(message, isPart)
@@ -67,7 +68,7 @@ export class MessageWriter {
     )
   }
 
-  /** Like {@link send}, for a caller that has its own span. */
+  /** Like {@link send}, for a caller that has its own tracing span. */
   sendUntraced (message: RawSend, isPart: boolean): Promise<SentMessage> {
     return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
@@ -131,7 +132,10 @@ export class MessageWriter {
     await Promise.allSettled(this.#waiting.values())
   }
 
-  /** Like `#place` for one message, but without arrays. It returns undefined if the message must wait for metadata. */
+  /**
+   * Appends one message to its batch, without the arrays that `#place` allocates. It returns undefined, and appends
+   * nothing, if the message must wait for metadata.
+   */
   #placeAtOnce (message: RawSend): Placed | undefined {
     const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic)
       ? undefined
@@ -150,7 +154,7 @@ export class MessageWriter {
   async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
     const names = new Set(messages.map(({ topic }) => topic))
     const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
-    // The lookup starts at once, so that all calls that wait for a topic share one request.
+    // The lookup does not wait for earlier calls, so that all calls that need a topic's metadata share one request.
     const found = this.#find(messages)
     found.catch(() => {}) // `placed` reports the error, in call order
     const placed = before.then(async () => await found).then(topics => this.#put(messages, topics))
@@ -201,7 +205,8 @@ export class MessageWriter {
 
   #check (message: RawSend, topic: KnownTopic): void {
     const { name, bytesMax } = topic
-    // A string takes at most three UTF-8 bytes per code unit. With compression an oversized message may still fit.
+    // Skip the exact count if the message fits even at three UTF-8 bytes per code unit, the maximum. Also skip it with
+    // compression, which may make an oversized message fit.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
     if (bytes > bytesMax) {
@@ -229,7 +234,7 @@ export class MessageWriter {
   }
 }
 
-/** The estimated memory of a message in a waiting `sendBatch` call, excluding its key and value. */
+/** The estimated bytes of memory per message of a waiting `sendBatch` call, excluding its key and value. */
 const placedBytes = 100
 export const sizeOf = ({ key, value }: RawSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 

@@ -29,7 +29,7 @@ export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
   deadlineMs: number | undefined
   /** The error of the last attempt. */
   failure: unknown
-  /** The index of the record that caused the broker to reject the whole batch. */
+  /** The record index at which to split the batch after a rejection, or undefined if splitting cannot help. */
   badRecord: number | undefined
   /** Whether a failed attempt may have stored the batch. */
   mayBeStored: boolean

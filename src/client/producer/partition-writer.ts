@@ -46,7 +46,7 @@ export interface PartitionWriterOptions {
   readonly compressionThreshold: number
   /** The size at which a batch is full. It is capped slightly below the topic's limit. */
   readonly batchBytes: number
-  /** How long a batch waits for more records. With Infinity it waits until it is full or pushed. */
+  /** How long a batch waits for more records. With Infinity it waits until it is full or `push` is called. */
   readonly lingerMs: number
   /** Once this signal is aborted, batches no longer linger. */
   readonly closing?: AbortSignal
@@ -56,13 +56,13 @@ export interface PartitionWriterOptions {
   readonly onDuplicates?: (count: number) => void
 }
 
-/** A partition recognises retries of only this many recent batches of a producer. */
+/** The maximum number of batches in flight. A partition recognises retries of only this many batches per producer. */
 const inFlightMax = 5
 /** The fraction of the topic's batch size limit that is used, because compression can make a batch larger. */
 const usableShare = 0.95
 /**
- * The result to assume if there is none. That is normal with acks=0. Otherwise the response omitted the partition, and
- * the batch's outcome is unknown.
+ * Returns the result to assume when the broker sent none. With acks=0 that means success. Otherwise the response
+ * omitted the partition, and the batch's outcome is unknown.
  */
 const noResponse = (acks: number): ProduceResult => ({
   errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
@@ -93,7 +93,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #inFlight = 0
   #connection: Connection | undefined
   #hasFailed = false
-  /** Failed attempts since the last batch was stored, and the error of the last one. */
+  /** The number of failed attempts since a batch was last stored. */
   #failures = 0
   #lastFailure: unknown
   #isRunning = false
@@ -131,7 +131,10 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     return last === undefined || last.isFull || this.#isStale(last) ? this.next() : last
   }
 
-  /** Whether the batch has waited so long for a leader that a new message would fail early in it. */
+  /**
+   * Whether an outage has used up too much of the batch's timeout. A message added now would share that deadline and
+   * fail too early, so it needs a new batch.
+   */
   #isStale ({ deadlineMs }: OpenBatch): boolean {
     if (deadlineMs === undefined || (this.#connection !== undefined && this.#failures === 0)) return false
     return deadlineMs - systemClock.monotonicMs() < this.#router.cluster.timeoutMs * (1 - fillingShare)
@@ -247,7 +250,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     batch.isFull = true
     let stored = this.#produce(batch, connection)
     if (this.#failures > 0) {
-      // The batches in flight are judged together, so the deadline of the oldest one applies to all.
+      // A failure is handled only when no batch is in flight, so every retry must end by the oldest batch's deadline.
       const { deadlineMs = Infinity } = this.#batches[0]!
       stored = beforeDeadline(stored, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT'))
     }

@@ -42,7 +42,10 @@ export class PartitionChoice {
     return rotation.partition
   }
 
-  /** A rotation starts at random, or programs that send one message each would all use the same partition. */
+  /**
+   * Returns a topic's rotation. It starts at a random partition, because otherwise programs that send one message each
+   * would all use the same partition.
+   */
   #rotationOf (topic: Partitions): Rotation {
     if (this.#last?.topic === topic) return this.#last
     let rotation = this.#rotations.get(topic)

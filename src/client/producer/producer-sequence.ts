@@ -29,7 +29,9 @@ export class ProducerSequence {
     this.producer = producer
   }
 
-  /** Finishes a batch with the next sequence numbers. They stay free until {@link advance}. */
+  /**
+   * Encodes a batch with the next sequence numbers. Later batches get the same numbers until {@link advance} is called.
+   */
   stamp (batch: BatchBuilder, codec: Codec, isTransactional = false): Buffer {
     return batch.finish(codec, this.producer, this.next, isTransactional)
   }

@@ -101,8 +101,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends all lingering messages at once, and resolves when every message sent so far has succeeded or failed. Errors
-   * are reported by the individual send calls, not by this method.
+   * Sends all buffered messages without waiting for `linger`, and resolves when every message sent so far has succeeded
+   * or failed. Errors are reported by the individual send calls, not by this method.
    */
   async flush (): Promise<void> {
     await this.#parts.use(({ writer }) => writer.flush())

@@ -30,7 +30,7 @@ export interface TopicWriterOptions {
 /** Statistics about the messages in one batch. */
 interface BatchTally {
   count: number
-  /** The ordinal and size of the batch's last message. */
+  /** The position of the batch's last message among all messages that the writer accepted, starting at 1. */
   lastOrdinal: number
   lastBytes: number
   /** Whether the batch has been released for sending. */
@@ -46,7 +46,10 @@ interface PartitionSlot {
 
 /** Larger batches are not faster. */
 const batchBytes = 1_000_000
-/** The batches per partition. One fills while the other is in flight, so batches grow as the broker gets busier. */
+/**
+ * The maximum number of unacknowledged batches per partition. One fills while the other is in flight, so batches grow
+ * as the broker gets busier.
+ */
 const batchesMax = 2
 
 export class TopicWriter {
@@ -62,7 +65,7 @@ export class TopicWriter {
   #failure: unknown
   #offered = 0
   #unknownOutcomes = 0
-  /** The number of batches that were pushed and have not completed. */
+  /** The number of batches that were released for sending and have neither succeeded nor failed yet. */
   #open = 0
   #wake: () => void = () => {}
   #acknowledged = 0
@@ -159,7 +162,7 @@ export class TopicWriter {
     return true
   }
 
-  /** Resolves when any pushed batch has completed. */
+  /** Resolves when the next batch succeeds or fails, or immediately if none has been released for sending. */
   waitForCapacity (): Promise<void> {
     return this.#open === 0 ? Promise.resolve() : new Promise(resolve => {
       this.#wake = resolve

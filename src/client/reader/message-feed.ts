@@ -28,7 +28,8 @@ export class MessageFeed extends PartitionFetcher {
     super(cluster, starts, {
       ...options,
       onLoss: onLoss && (error => {
-        // A partition that has lost its tail, for example in a power failure, reuses finished offsets for new messages.
+        // Forget which offsets are finished. A partition that has lost its tail, for example in a power failure, gives
+        // those offsets to new messages, which must not be skipped.
         finished.clear()
         onLoss(error)
       })

@@ -47,8 +47,8 @@ export interface Source extends AssignedPartition {
   /** Consecutive failures, for the back-off. */
   failures: number
   /**
-   * When the last fetch was sent that reached the partition's end, or else when fetching began. It uses the wall clock,
-   * which keeps running while the machine sleeps.
+   * The time at which the fetcher last caught up: when it sent the last fetch that reached the partition's end, or else
+   * when fetching began. It uses the wall clock, which keeps running while the machine sleeps.
    */
   atEndMs: number
 }
@@ -56,8 +56,8 @@ export interface Source extends AssignedPartition {
 interface Leader {
   readonly node: number
   /**
-   * The leader's partitions. One that returns data moves to the end, because only the first partition with data in a
-   * response may exceed the size limit.
+   * The leader's partitions, in the order in which they are requested. Only the first partition with data in a response
+   * may exceed the size limit. So one that returns data moves to the end, and each gets its turn to be first.
    */
   readonly sources: Set<Source>
   isRequested: boolean
@@ -72,7 +72,7 @@ export interface Chunk {
   readonly messages: Iterator<ReceivedMessage>
   /** Whether the partition had nothing more to read when the chunk was fetched. */
   readonly isAtEnd: boolean
-  /** The time from the partition's previous {@link Source.atEndMs} to the arrival of the chunk. */
+  /** How long the partition had gone without catching up when this chunk arrived; see {@link Source.atEndMs}. */
   readonly behindMs: number
 }
 
@@ -101,12 +101,18 @@ const maxWaitMs = 500
  * frozen, and its partitions may have new leaders.
  */
 export const fetchTimeoutMs = 10_000
-/** A shorter wait while some partitions are paused, because a resumed partition must wait for the fetch in flight. */
+/**
+ * The fetch wait while some of a leader's partitions are left out, for example because they are paused. It is short,
+ * because a partition that resumes must wait for the fetch in flight.
+ */
 const pausedWaitMs = 50
 const responseBytesMax = 8 * 2 ** 20
 /** The fetcher requests more from a leader while fewer than this many bytes from it are buffered. */
 const aheadBytesMax = 4 * 2 ** 20
-/** The budget that is divided into per-partition fetch limits. A paused partition may hold a few times its share. */
+/**
+ * This number of bytes, divided by the number of partitions, is the fetch limit per partition. A paused partition may
+ * have a few times that much buffered.
+ */
 const sharedBytes = 64 * 2 ** 20
 const [partBytesMin, partBytesMax] = [64 * 2 ** 10, 4 * 2 ** 20]
 /** The delay before a deleted topic is looked up again. */
@@ -327,7 +333,10 @@ export class PartitionFetcher {
     source.leader = leader
   }
 
-  /** Detaches a partition from its leader after a failure. @throws the error if it has lasted too long */
+  /**
+   * Detaches a partition from its leader after a failure, so that the leader is looked up again.
+   * @throws the error if the partition has been failing for longer than the timeout and `onOutage` does not take it
+   */
   #detach (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
     source.failingSinceMs ??= nowMs

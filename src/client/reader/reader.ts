@@ -140,7 +140,8 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     let reading: TopicReading | undefined
     let endRun: (() => void) | undefined
     const next = async (): Promise<ConsumedMessage | undefined> => {
-      // A loop inside a handler is part of that handler, so it must not end while the client drains.
+      // `close` lets running handlers finish. So a loop inside a handler must keep going after `close` was called,
+      // while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
       if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun()
       if (stop === undefined) {
@@ -171,7 +172,10 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     }, message => this.#deserializer.one(message))
   }
 
-  /** Makes the client's `close` wait for the body of a loop. @returns a function that ends this wait */
+  /**
+   * Makes the client's `close` wait for the body of the program's `for await` loop.
+   * @returns a function that ends this wait
+   */
   #beginRun (): () => void {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { pulled: { graceMs: 0, end } })

@@ -31,7 +31,7 @@ import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-lette
 export type Settlement = 'redrive' | 'drop'
 export type Choice = (letter: DeadLetter) => boolean
 
-/** The limits for one transaction. */
+/** The maximum number of dead letters that one transaction redrives or drops. */
 const lettersMax = 500
 const bytesMax = 4 * 2 ** 20
 const transactionMs = 60_000
@@ -48,7 +48,7 @@ export class DeadLetterBox {
     this.#names = names
   }
 
-  /** Yields the unsettled letters, in order within each partition. */
+  /** Yields the dead letters that have been neither redriven nor dropped, in order within each partition. */
   async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
@@ -163,8 +163,8 @@ export class DeadLetterBox {
   }
 
   /**
-   * Deletes the records before the first unsettled letter. The topic's message count then reflects the number of
-   * letters, at least in partitions where all are settled.
+   * Deletes each partition's records up to the first dead letter that has been neither redriven nor dropped. A
+   * partition without such a letter becomes empty, so the topic's message count roughly shows how many letters remain.
    */
   async #truncate (ranges: Ranges, firstLeft: Map<number, number>, signal: AbortSignal): Promise<void> {
     const { router } = this.#client
@@ -189,7 +189,7 @@ export class DeadLetterBox {
   }
 }
 
-/** Letters that are settled in one transaction. */
+/** Dead letters that are redriven or dropped in one transaction. */
 class SettlementBatch {
   readonly #settlement: Settlement
   readonly #names: RetryNames
@@ -223,7 +223,9 @@ class SettlementBatch {
     note.add(offset)
   }
 
-  /** Records that a letter stays unsettled, which ends the current range of the note. */
+  /**
+   * Skips a dead letter that stays in the topic, so that no range of offsets that is recorded as settled includes it.
+   */
   leave ({ partition }: ConsumedMessage): void {
     this.#notes.get(partition)?.interrupt()
   }

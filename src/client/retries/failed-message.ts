@@ -69,15 +69,18 @@ export interface Failure {
 
 const prefix = 'ringmq-dlq-'
 /**
- * Whether a header is a delay instruction. Other topics treat these as ordinary headers, so a failed message may carry
- * them, but the retry topic would act on them.
+ * Whether a header is a delay instruction. A topic without delays treats these as ordinary headers, so a failed message
+ * may carry them. They must be removed, because the retry topic would act on them.
  */
 const isDelayHeader = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
 export const deliverAtHeader = 'ringmq-deliver-at'
 /** The header in which the broker records when a retry was stored. */
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024
-/** Brokers do not delay a batch of more than 24 MiB, however well it compresses. */
+/**
+ * A larger message becomes a dead letter without retries. Brokers do not delay a batch of more than 24 MiB, however
+ * well it compresses.
+ */
 const retryBytesMax = 23 * 2 ** 20
 
 type Headers = ConsumedMessage['headers']

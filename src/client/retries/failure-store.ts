@@ -17,11 +17,17 @@ import { raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
-  /** Whether some failures lie beyond `next`. If so, the committed offset does not show whether they were stored. */
+  /**
+   * Whether some failed messages are at or beyond the offset `next`. If so, the committed offset does not show whether
+   * they were stored.
+   */
   hasLaterFailures?: boolean
 }
 
-/** Bounds the bytes in flight, because decompressed messages could exceed the client's admission limit. */
+/**
+ * Sending pauses at this many unacknowledged bytes. The failed messages of one batch, once decompressed, could
+ * otherwise exceed the client's memory limit for calls in flight.
+ */
 const inFlightBytesMax = 32 * 2 ** 20
 
 export class FailureStore {
@@ -36,8 +42,9 @@ export class FailureStore {
   }
 
   /**
-   * @param isAgain  whether an earlier attempt failed. It may have succeeded regardless, or the topics may have been
-   *   deleted or changed
+   * Writes the failed messages to the retry or dead-letter topic, and commits the offsets.
+   * @param isAgain  whether this is a retry. If so, it first checks whether the earlier attempt succeeded after all,
+   *   and whether the topics were deleted or changed
    */
   async store (
     progress: readonly Progress[],

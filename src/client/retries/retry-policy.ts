@@ -12,8 +12,8 @@ export interface RetryPolicy {
    */
   readonly mode?: RetryMode | undefined
   /**
-   * The number of retries after the first failure; 3 by default. After the last retry, or at once with 0, the message
-   * becomes a dead letter.
+   * The number of retries after the first failure; 3 by default. If the last retry fails too, the message becomes a
+   * dead letter. With 0, it becomes one at its first failure.
    */
   readonly maxRetries?: number | undefined
   /** The delay before the first retry; `'2s'` by default. */
@@ -50,7 +50,7 @@ const optionNames = [
 export const retrySuffix = '.retry'
 export const defaultDeadSuffix = '.dlq'
 const retriesMax = 1000
-/** This is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */
+/** The longest retry delay. It is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */
 const delayMsMax = 30 * 86_400_000
 
 /** @throws RingMQError  INVALID_ARGUMENT */

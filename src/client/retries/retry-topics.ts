@@ -13,7 +13,7 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { bytesOf } from './failed-message.ts'
 import { type RetryNames, retryOf } from './retry-names.ts'
 
-/** The allowance for the headers that are added to a failed message. */
+/** The number of bytes added to a topic's size limit to allow for the headers that a failed message gains. */
 const headerBytes = 64 * 1024
 const batchOverheadBytes = 128
 const bytesSetting = 'max.message.bytes'
@@ -30,7 +30,8 @@ const inherited: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Large batches are compressed, because a message may have met the brokers' request size limit only when compressed.
+ * The producer settings for failed messages. Large batches are compressed, because the original message may have fitted
+ * into the brokers' request size limit only when compressed.
  */
 export const failureSettings = producerSettings({ compression: 'gzip', compressionThreshold: 2 ** 20 })
 

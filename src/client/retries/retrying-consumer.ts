@@ -23,8 +23,8 @@ export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer>
   /** How often and when a failed message is retried. */
   readonly retry?: RetryPolicy | undefined
   /**
-   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over at
-   * once. By default the id is random, so recovery waits for the `sessionTimeout`.
+   * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over
+   * immediately. By default the id is random, so recovery waits for the `sessionTimeout`.
    */
   readonly transactionalId?: string | undefined
 }

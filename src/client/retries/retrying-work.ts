@@ -69,7 +69,7 @@ export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
   readonly #options: RetryingWorkOptions
   readonly #paused = new Map<string, PausedPartition>()
-  /** The messages that wait for an in-place retry, each mapped to its next attempt. */
+  /** In `wait` mode, the failed messages that wait for their retry, each mapped to what the handler gets next time. */
   readonly #failed = new Map<ConsumedMessage, RetriedMessage>()
   /**
    * The outcome of each processed message: its failure, or undefined for success. An entry is removed when the outcome
@@ -78,7 +78,10 @@ export class RetryingWork implements ReadingWork {
   readonly #outcomes = new Map<ConsumedMessage, Failure | undefined>()
   /** The tail of the queue that runs batches one at a time. It resolves when all queued batches have been processed. */
   #turn: Promise<unknown> = Promise.resolve()
-  /** The commit of the latest start mark. It must complete before the commit that removes the mark is sent. */
+  /**
+   * The latest offset commit that marks a message as being processed, to detect a crash (see `start-marks.ts`). It must
+   * complete before the commit that removes the mark is sent.
+   */
   #marking: Promise<void> | undefined
 
   constructor (reading: Reading, options: RetryingWorkOptions) {
@@ -149,7 +152,8 @@ export class RetryingWork implements ReadingWork {
       async message => {
         while (turns.isDue()) await turns.next()
         if (this.#outcomes.has(message)) return true
-        // In a paused partition, a start mark would commit an offset past failures that are not stored yet.
+        // Skip a paused partition. Marking this message as started would commit its offset, which may lie past failed
+        // messages that are not stored yet.
         if (this.#paused.has(partitionName(message))) return false
         if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
         if (isOneAtATime && !givenUp.has(message)) {
@@ -174,8 +178,9 @@ export class RetryingWork implements ReadingWork {
   }
 
   /**
-   * Moves outcomes into `done`, in each partition up to the first unfinished message. When the reading ends, it also
-   * takes the outcomes after that message.
+   * Moves the outcomes of processed messages into `done` for the next commit, in each partition up to the first
+   * unfinished message. If the consumer is about to stop, rejoin, pause or seek, it also takes the outcomes after that
+   * message.
    * @returns the messages that still have to be processed
    */
   #settle (messages: readonly ConsumedMessage[], done: Map<string, Progress>): ConsumedMessage[] {
@@ -195,7 +200,7 @@ export class RetryingWork implements ReadingWork {
       if (!this.#outcomes.has(message) || (gap !== undefined && !isEnding)) {
         if (gap !== undefined) return true
         unfinished.set(name, { topic, partition, offset })
-        // This commit removes the start mark, because the message did not crash the process.
+        // Commit the offset without the metadata that counts crashes, because the message did not crash the process.
         if (isEnding) note(done, { topic, partition, offset })
         return true
       }
@@ -204,7 +209,7 @@ export class RetryingWork implements ReadingWork {
         offsets.finished.add(message)
         note(done, gap, failure).hasLaterFailures ||= failure !== undefined
       } else if (failure !== undefined && this.#isTriedInPlace(failure)) {
-        // This commit also removes the start mark, because the message did not crash the process.
+        // This commit also clears the metadata that counts crashes, because the message did not crash the process.
         note(done, { topic, partition, offset })
         publishFailure(failure, this.#options.policy)
         this.#waitFor(message, failure)
@@ -253,15 +258,15 @@ export class RetryingWork implements ReadingWork {
       await this.#options.store.store(progress, generation, member)
     } catch (error) {
       if (!this.#mayStoreLater(error) || progress.some(({ hasLaterFailures }) => hasLaterFailures)) throw error
-      // Retry each partition separately, because most of them can probably continue at once.
+      // Retry each partition separately, so that one whose messages cannot be stored does not hold up the others.
       if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
       else for (const each of progress) this.#pause(each.next, this.#storeLater(each))
     }
   }
 
   /**
-   * Whether a failed store may be retried. Once the reading has ended only an outage is waited out, because other
-   * members may be waiting for the partitions.
+   * Whether to try again after storing failed messages and offsets went wrong. Once the consumer is about to stop,
+   * rejoin, pause or seek, it retries only during an outage, because other members may be waiting for the partitions.
    */
   #mayStoreLater (error: unknown): boolean {
     const { over, offsets } = this.#reading

@@ -8,16 +8,22 @@
  */
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
-/** The header that marks a record as a note. Its value is `redrive` or `drop`. */
+/**
+ * The header of a record that is not a dead letter, but lists the offsets of letters that were redriven or dropped. Its
+ * value is `redrive` or `drop`.
+ */
 export const noteHeader = 'ringmq-dlq-settled'
 
-/** An inclusive range of settled offsets. It may span offsets that hold no letter. */
+/** An inclusive range of offsets whose dead letters were redriven or dropped. It may span offsets without a letter. */
 interface Range {
   readonly first: number
   last: number
 }
 
-/** Builds the note for one partition. Offsets must be added in ascending order. */
+/**
+ * Builds the record value, such as `17-18,21`, that lists the redriven or dropped letters of one partition. Offsets
+ * must be added in ascending order.
+ */
 export class SettledNote {
   readonly #ranges: Range[] = []
   #isInterrupted = true
@@ -42,7 +48,7 @@ export class SettledLetters {
   /** The settled ranges of each partition, sorted and disjoint. */
   readonly #ranges = new Map<number, Range[]>()
 
-  /** Reads the notes among the messages. */
+  /** Collects the offsets of redriven and dropped letters from the records of a dead-letter topic. */
   static async among (messages: AsyncIterable<ConsumedMessage>): Promise<SettledLetters> {
     const settled = new SettledLetters()
     const found = new Map<number, Range[]>()

@@ -1,10 +1,10 @@
 /**
  * Detects messages that crash the process, for example by exhausting its memory. A crashed process cannot count the
- * failure, so the consumer first records a start mark in the metadata of the committed offset:
+ * failure, so before processing, the consumer records a start mark in the metadata of the committed offset:
  *
  * ```
- *  starts=1   processing has started here once since the last progress; progress commits without a mark
- *  starts=4   three starts made no progress: process one message at a time, and before each one commit
+ *  starts=1   a consumer has started at this offset once; a commit that makes progress removes the mark
+ *  starts=4   three starts made no progress: process one message at a time, and commit `working` before each
  *  working    this message is being processed; a consumer that finds this mark dead-letters the message
  * ```
  *
@@ -39,7 +39,10 @@ export class StartMarks {
    */
   readonly #own = new Map<string, number>()
 
-  /** @param messagesMax  the most messages that are processed between commits; the crashing message is among them */
+  /**
+   * @param messagesMax  the maximum batch size. After repeated crashes this many messages are processed one at a time,
+   *   because the one that crashes the process is among them
+   */
   constructor (messagesMax: number) {
     this.#messagesMax = messagesMax
   }

@@ -23,7 +23,7 @@ export interface Entry {
 /** Called when the value of a key has changed. Undefined means that the key is absent. */
 export type EntryListener = (key: string, entry: Entry | undefined, previous: Entry | undefined) => void
 
-/** The estimated memory of an entry, excluding the bytes of its key and value. */
+/** The estimated number of bytes of memory that an entry uses, excluding its key and value. */
 const entryBytes = 200
 
 export const packed = (bytes: Uint8Array): string =>
@@ -52,7 +52,7 @@ export class TableEntries {
 
   /** @throws RingMQError  TABLE_FULL */
   apply (partition: number, message: ReceivedMessage, onChange: EntryListener | undefined): void {
-    // Messages without a key can remain from the time before the topic was compacted.
+    // A compacted topic can still hold messages without a key that were written before compaction was enabled.
     if (message.key === null) return
     const { value, offset, timestamp } = message
     const key = packed(message.key)

@@ -21,7 +21,7 @@ import { findExtent, findStart, type ReplayOptions, type ReplayStart, TableRepla
 
 export interface TableFollowerOptions extends ReplayOptions {
   readonly topic: string
-  /** It never throws. */
+  /** Called for each key whose value has changed. It never throws. */
   readonly onChange: EntryListener | undefined
   /** Aborted, with an error as its reason, when the table is closed. */
   readonly closed: AbortSignal
@@ -35,7 +35,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** The errors that end a replay, but that a new replay can overcome. */
+/** The errors after which the table is reloaded from the start of its topic instead of failing. */
 const reloadCodes: ReadonlySet<string> = new Set([
   'TABLE_STALE',
   'OFFSET_OUT_OF_RANGE',
@@ -47,13 +47,19 @@ export class TableFollower {
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #options: TableFollowerOptions
-  /** The client's connections close last, so the table stays current for handlers and calls that still run. */
+  /**
+   * Aborted when the table or the client's connections are closed. A closing client closes its connections last, so the
+   * table stays current for handlers and calls that still run.
+   */
   readonly #stop: AbortSignal
   readonly #waiters = new Set<Waiter>()
   #entries: TableEntries | undefined
-  /** The replay that keeps the entries current, or undefined during a load. */
+  /** The reader of the topic that keeps the entries current, or undefined while the table is loading. */
   #replay: TableReplay | undefined
-  /** Whether the changes of a load are being reported. Listeners may already write, but no wait may end yet. */
+  /**
+   * Whether `onChange` is being called for the keys of a load that has just completed. The listener may already write
+   * to the table, but `ready`, `catchUp` and writes do not resolve until all keys are reported.
+   */
   #isPublishing = false
   #failure: { readonly error: unknown } | undefined
 
@@ -175,7 +181,9 @@ export class TableFollower {
     }
   }
 
-  /** Replaces the entries at once, and reports each key whose value differs. */
+  /**
+   * Replaces all entries with the newly loaded ones in one step, and calls `onChange` for each key whose value differs.
+   */
   async #publish (replay: TableReplay): Promise<void> {
     const { onChange } = this.#options
     const [before, after] = [this.#entries?.newest, replay.entries.newest]

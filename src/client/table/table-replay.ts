@@ -38,12 +38,16 @@ export interface ReplayOptions {
 
 /** How often to check for added partitions and changed settings. */
 const refreshMs = 10_000
-/** A healthy replay is up to one fetch behind, so a shorter `delete.retention.ms` would fail it again and again. */
+/**
+ * The smallest `delete.retention.ms` that the check for missed tombstones assumes. Even a healthy table is up to one
+ * fetch behind, so with a smaller value it would reload again and again.
+ */
 const tombstoneMsMin = 2000
 
 /**
- * The ends are high watermarks, not last stable offsets: committed messages can lie behind an open transaction, and a
- * committed transaction looks open until its marker arrives.
+ * Returns a topic and the current offset range of each partition. The ends are high watermarks, because the last stable
+ * offset could miss committed messages: they can follow an open transaction, and a committed transaction looks open
+ * until its marker arrives.
  */
 export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
   return await retrying(cluster.timeoutMs, async inTime => {

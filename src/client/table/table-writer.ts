@@ -1,8 +1,9 @@
 /**
  * Writes a table's keys, and waits until the table has read them back.
  *
- * A key is written to the partition that already holds it. Compaction would never remove its old value there if the key
- * moved, as it would after partitions were added or if another client had placed it by another hash.
+ * A key is written to the partition that already holds it. Its hash may select another one, if partitions were added or
+ * another client placed the key with a different hash. But if the key moved, compaction would never remove its value
+ * from the old partition.
  */
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -43,7 +44,8 @@ export class TableWriter {
     const position = follower.replay.positions[partition] ?? 0
     const { offset } = await this.#producer.send({ topic: this.#topic, partition, key, value })
     try {
-      // An offset that the table had already passed belongs to a recreated topic, which it has not noticed yet.
+      // If the table had passed this offset before the write, the topic was recreated and the table has not noticed
+      // yet.
       if (offset < position) await follower.catchUp()
       else await follower.until(({ positions }) => (positions[partition] ?? 0) > offset)
     } catch (cause) {

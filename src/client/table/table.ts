@@ -40,13 +40,14 @@ export interface TableOptions<Key = Buffer, Value = Buffer>
   /** An existing topic with `cleanup.policy=compact`. */
   readonly topic: string
   /**
-   * The memory for keys and values, including 200 bytes for each key; 256 MiB by default, and at most 2 GiB. A table
-   * that needs more stops with `TABLE_FULL`.
+   * The memory limit for keys and values, counting 200 bytes of overhead per key; 256 MiB by default, and at most 2
+   * GiB. A table that needs more stops with `TABLE_FULL`.
    */
   readonly maxBytes?: Size | undefined
   /**
    * Called once for each key when `ready` has loaded the table, and then after each change. It should be synchronous:
-   * neither the table nor `close` waits for a promise, and the first one causes a warning. Its errors go to `onError`.
+   * if it returns a promise, neither the table nor `close` waits for it, and a warning is emitted once. Its errors go
+   * to `onError`.
    */
   readonly onChange?: ((change: TableChange<Key, Value>) => void) | undefined
   /**

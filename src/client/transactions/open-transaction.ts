@@ -135,7 +135,10 @@ export class OpenTransaction implements Transaction {
     })
   }
 
-  /** In a transaction only a header can delay a message, and a topic without `ringmq.delay` would ignore that. */
+  /**
+   * Sends a message with its delay as a header, which is the only way to delay it in a transaction. It fails for a
+   * topic without `ringmq.delay`, which would ignore the header.
+   */
   async #sendDelayed ({ delay, ...message }: RawSend): Promise<SentMessage> {
     const { topic } = message
     if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))

@@ -19,8 +19,8 @@ import {
 type Work<T> = (transaction: OpenTransaction) => T | Promise<T>
 
 /**
- * A transaction's turn in the queue. The caller may get an error before the last request to the coordinator has
- * completed.
+ * Holds a transaction's last request to the coordinator. The caller may get an error before that request has completed,
+ * but the next transaction must wait for it.
  */
 interface Turn {
   lastRequest?: Promise<unknown>
@@ -132,8 +132,8 @@ export class TransactionRunner {
     try {
       await this.#session.commit(identity)
     } catch (error) {
-      // This producer was fenced after an uncertain attempt, so the transaction is aborted unless that attempt
-      // committed it.
+      // If the producer was fenced after a commit attempt with an unknown outcome, the transaction has ended, but that
+      // attempt may have committed it. Reading back one of its messages shows whether it did.
       if (!isUnknown(error) || !isEpochError(error.cause)) throw error
       const isCommitted = await transaction.isCommitted().catch(() => undefined)
       if (isCommitted !== true) throw isCommitted === undefined ? error : error.cause

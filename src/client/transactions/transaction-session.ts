@@ -62,8 +62,9 @@ export interface TransactionSessionOptions {
  */
 const levelWaitMsMax = 10_000
 /**
- * Coordinators forget an id that is unused for a week, or earlier when they reach their capacity. After this much idle
- * time the identity is renewed before the callback starts, which also detects whether the producer was fenced.
+ * After this much idle time, the producer requests a new epoch before its next transaction, which also detects whether
+ * it was fenced. The old epoch may be invalid, because coordinators forget an id that is unused for a week, or earlier
+ * when they reach their capacity.
  */
 const idleMsMax = 10_000
 const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
@@ -90,7 +91,7 @@ const lostErrors: ReadonlySet<string> = new Set([
 /** The errors that brokers without transactions return. */
 const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'])
 
-/** The errors that are never returned for a committed transaction. */
+/** The errors of a commit request which prove that the transaction is not committed, not even by an earlier attempt. */
 const undecidedErrors: ReadonlySet<string> = new Set(['TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE'])
 
 const isOneOf = (codes: ReadonlySet<string>, error: unknown): boolean =>
@@ -174,8 +175,8 @@ export class TransactionSession {
   }
 
   /**
-   * Whether a broker supports the feature level of transactions. The cluster's current level proves nothing, because it
-   * may have risen since the rejection.
+   * Whether a broker's software supports transactions, so that a rejected InitProducerId is worth retrying. The
+   * cluster's current feature level would not explain the rejection, because it may have risen since.
    */
   async #supportsTransactions (): Promise<boolean> {
     try {

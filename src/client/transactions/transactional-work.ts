@@ -45,7 +45,7 @@ export class TransactionalWork implements ReadingWork {
       }, context.abandoned)
     } catch (error) {
       const isLate = deadline?.aborted === true && error === deadline.reason
-      // After a blocked event loop, the brokers' timeout can come before the timer of this process.
+      // If the event loop was blocked, the brokers may abort the transaction before this process's timer fires.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
       if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
       // A timeout uses up no retry, because the time may have been spent waiting for brokers.
