@@ -2,10 +2,10 @@
  * Stores the aborted transactions of a closed segment in a file next to it. Readers of committed messages load the file
  * on demand, like the index.
  *
- * `<base>.aborted` is a checked file. It lists each range that overlaps the segment, ordered by first offset: producer
- * id f64 | first offset f64 | marker f64.
+ * `<base>.aborted` is a checksummed file. It lists each aborted transaction that overlaps the segment, ordered by first
+ * offset: producer id f64 | first offset f64 | offset of the abort marker f64.
  *
- * If the file is missing or damaged, the reader rebuilds the ranges from the batches. Only the log's owner writes these
+ * If the file is missing or damaged, the reader rebuilds the list from the batches. Only the log's owner writes these
  * files.
  */
 import type { Offset } from '../base/domain/ids.ts'
@@ -24,7 +24,7 @@ const rangeBytes = 24
 /** The content of a closed segment's `.aborted` file. */
 export interface SegmentAborted {
   readonly segment: Segment
-  /** All ranges that overlap the segment, ordered by first offset. */
+  /** The offset ranges of all aborted transactions that overlap the segment, ordered by first offset. */
   readonly ranges: readonly AbortedRange[]
 }
 
@@ -42,15 +42,15 @@ export async function writeAborted (disk: Disk, directory: string, { segment, ra
 /** @throws if I/O fails */
 export async function readAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const bytes = await readChecked(disk, segmentPath(directory, base, 'aborted'), formatVersion)
-  // A segment without ranges gets no file, so an empty file is damaged too.
+  // A segment without aborted transactions gets no file, so an empty file counts as damaged.
   if (bytes === undefined || bytes.length === 0) return await findAborted(disk, directory, base)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   return AbortedRanges.from(Array.from({ length: bytes.length / 8 }, (_, index) => view.getFloat64(index * 8)))
 }
 
 /**
- * Rebuilds a segment's ranges from its batches. Reads on into later segments until every transaction that is open at
- * the segment's end has its marker.
+ * Finds a segment's aborted transactions by reading its batches. It continues into later segments until it has seen the
+ * marker of every transaction that is open at the segment's end.
  */
 async function findAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const ranges = new AbortedRanges()

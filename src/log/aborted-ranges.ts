@@ -1,6 +1,6 @@
 /**
- * An index of aborted ranges. Each read of committed messages looks up the ranges that overlap its offsets, among up to
- * 100,000.
+ * An index of the offset ranges of aborted transactions, of which there may be up to 100,000. Each read of committed
+ * messages looks up the ranges that overlap its offsets.
  *
  * ```
  *  page  [ 3–9  5–6  7–40 ]   reach 40      ordered by first offset; reach is the page's highest marker

@@ -16,9 +16,14 @@ import { assert } from '../base/assert.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isHidden, nextOffsetOf, stamp } from '../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
 
-/** The most blocks that one log keeps for reads after writing them, as long as no other log needs them. */
+/**
+ * The limit on blocks that one log keeps in memory to serve reads after they are written. Other logs may reclaim them.
+ */
 const tailBlocksMax = 16
-/** All batches of a group begin within this many bytes of its start. The last batch may end beyond that. */
+/**
+ * The size limit of a group write: all of its batches begin within this many bytes of its start. The last batch may end
+ * beyond that.
+ */
 export const groupBytesMax = 4 << 20
 
 export class Appender implements BlockHolder {
@@ -43,7 +48,9 @@ export class Appender implements BlockHolder {
   /** The position in the segment's file of the bytes that the last {@link read} returned. */
   readPosition = 0
   readonly #parts: Uint8Array[] = []
-  /** The file position and the offset after the current group. The offset is -1 if the group reaches the log end. */
+  /**
+   * The file position and the offset at which the current group write ends. The offset is -1 if that is the log end.
+   */
   groupEndPosition = 0
   groupEndOffset = -1
 
@@ -112,11 +119,11 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns the views to write as the next group. They are valid until the next call.
+   * Returns the byte ranges for the next group write. They are valid until the next call.
    *
    * No batch begins {@link groupBytesMax} or more after the group's start. Recovery relies on this: a valid batch that
-   * far after a torn one belongs to a later group, so the torn one had been acknowledged. A group may end inside a
-   * block, at the end of a batch that spans blocks.
+   * far after an invalid one belongs to a later write, so the invalid one had been completely written and acknowledged.
+   * A group may end inside a block, at the end of a batch that spans blocks.
    */
   takeGroup (): Uint8Array[] {
     assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
@@ -207,7 +214,8 @@ export class Appender implements BlockHolder {
    * @param endOffset    exclusive; a batch boundary above `offset`
    * @param maxBytes     the size limit, although at least one whole batch is returned
    * @param always       whether to return batches even if a read of the file would return more
-   * @param visibleOnly  whether to skip leading hidden batches and stop at the next hidden one
+   * @param visibleOnly  whether to omit broker-only control batches: leading ones are skipped, and the next ends the
+   *   read
    */
   read (
     offset: Offset,

@@ -1,15 +1,15 @@
 /**
  * Decides what becomes of each batch in a compaction round.
  *
- * | batch | becomes |
+ * | batch | outcome |
  * |---|---|
- * | data | loses superseded records and purged tombstones, and its transaction flag |
- * | aborted data, data below the log start, pending `put` and `relocated` | removed |
+ * | data | loses superseded records, expired tombstones and its transaction flag |
+ * | aborted data, data below the log start, `put` and `relocated` batches of pending messages | removed |
  * | compaction entry | removed, because the committed entry that asked for the round supersedes it |
- * | marker | removed when it is purged |
- * | any other, and all from the end of the map on | unchanged |
+ * | transaction marker | removed if it lies below `markersBelow` and its producer does not need it |
+ * | any other, and all batches after the range whose keys were mapped | unchanged |
  *
- * A batch that a remembered producer needs is replaced by a `repeated` batch instead of being removed.
+ * If the partition still tracks a producer and needs a removed batch's sequence numbers, a `repeated` batch keeps them.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { ControlType } from '../record/control-types.ts'
@@ -46,7 +46,7 @@ export class BatchFilter {
     this.#mapEnd = mapEnd
   }
 
-  /** Describes what the batches so far have left for later rounds. */
+  /** The tombstones, markers and unreadable batch found so far that remain for later compaction rounds. */
   get left (): Left {
     return { purgeFrom: this.#purgeFrom, tombstones: this.#tombstones, unreadable: this.#unreadable }
   }
@@ -94,7 +94,8 @@ export class BatchFilter {
   }
 
   #restOfData (batch: Uint8Array, isAborted: boolean): Uint8Array | undefined {
-    // The owner forgets the aborted ranges below the log start, so those batches must not be taken for committed ones.
+    // Batches below the log start are removed too. The partition no longer knows which of them were aborted, so they
+    // could be mistaken for committed ones.
     if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
     const records = this.#records
     let rest = batch
@@ -112,7 +113,7 @@ export class BatchFilter {
 
   #removeObsolete (base: number): void {
     const records = this.#records
-    // An unreadable batch may contain the keys of later tombstones.
+    // Keep all tombstones after an unreadable batch, because that batch may hold the values that they delete.
     const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
     for (let index = 0; index < records.count; index++) {
       const offset = base + records.offsetDelta(index)
@@ -129,7 +130,10 @@ export class BatchFilter {
     }
   }
 
-  /** What stays although it is below the purge bound does not count, because it would call for round after round. */
+  /**
+   * Records that a tombstone or marker at `offset` remains for a later round to remove. One below `purgeBelow` is not
+   * recorded: this round could not remove it, so it would trigger useless rounds for ever.
+   */
   #hold (offset: number): void {
     if (offset >= this.#request.purgeBelow && offset < this.#purgeFrom) this.#purgeFrom = offset
   }
@@ -138,7 +142,10 @@ export class BatchFilter {
     return this.#request.producers.get(producerIdOf(batch, 0))?.includes(nextOffsetOf(batch, 0) - 1) === true
   }
 
-  /** Returns the batch that keeps the sequences of a removed one, if its producer needs them. */
+  /**
+   * Returns a placeholder that keeps the sequence numbers of a removed batch; undefined if its producer does not need
+   * them.
+   */
   #standIn (batch: Uint8Array): Uint8Array | undefined {
     if (!this.#isNeeded(batch)) return undefined
     const repeated = repeatedBatch(batch)
@@ -146,7 +153,10 @@ export class BatchFilter {
     return repeated
   }
 
-  /** Returns the highest forgotten producer id in a removed batch, or -1. */
+  /**
+   * Returns the producer id of a removed batch if the partition no longer tracks that producer; otherwise -1. For a gap
+   * batch, returns the highest such id among the batches that it replaced.
+   */
   #forgottenIn (batch: Uint8Array): number {
     if (controlTypeOf(batch, 0) === ControlType.gap) return forgottenMaxOf(batch, 0)
     const id = producerIdOf(batch, 0)

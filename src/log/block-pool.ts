@@ -29,7 +29,7 @@ export class Block {
   /** The position and offset after the last batch that lies wholly in this block; -1 if none does. */
   wholeEnd = -1
   wholeEndOffset = -1
-  /** Whether a hidden batch begins in this block. */
+  /** Whether a control batch that clients must not see begins in this block. */
   hasHidden = false
   /** The position of `bytes[0]` in the segment's file. */
   position = 0
@@ -42,7 +42,7 @@ export class Block {
   older: Block | undefined
   younger: Block | undefined
   retired = false
-  /** The last turn in which views of this block were lent out. */
+  /** The last event loop turn in which a reader got views of this block. The block is not reused during that turn. */
   lentIn = -1
 
   constructor (bytes: number) {
@@ -106,7 +106,10 @@ export class BlockPool {
     return block
   }
 
-  /** Reclaims the oldest retired block from its log, if the pool has reached its limit. */
+  /**
+   * Takes the oldest fully written block from its log, if the pool has reached its limit and no reader is using the
+   * block.
+   */
   #takeOldest (): Block | undefined {
     const block = this.#oldest
     if (block === undefined || this.#blocks < this.#blocksMax || this.#isLent(block)) return undefined
@@ -127,7 +130,7 @@ export class BlockPool {
     this.#retired++
   }
 
-  /** Protects a retired block from being reclaimed, because more bytes are appended to it. */
+  /** Protects a fully written block from being reclaimed, because more bytes are appended to it. */
   pin (block: Block): void {
     this.#unlink(block)
   }
@@ -137,7 +140,8 @@ export class BlockPool {
     if (block.retired) this.#unlink(block)
     block.holder = undefined
     block.next = undefined
-    // A lent block may still be read, so it is left to the garbage collector and replaced on demand.
+    // A reader may still hold views of the block in this turn. The block is then left to the garbage collector, as is
+    // any block above the pool's limit.
     if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
     else this.#free.push(block)
   }

@@ -41,8 +41,8 @@ export interface CheckpointState {
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   /**
-   * Whether each group was synced before the next was written (`always`). If so, a gap before a later group is damage,
-   * not a torn tail.
+   * Whether each write was synced before the next began (flush mode `always`). If so, invalid bytes before a later
+   * write are damage, not a torn tail.
    */
   readonly ordered: boolean
   /** This and the next two fields describe the segment that contains `written`, so that recovery need not scan it. */
@@ -50,8 +50,8 @@ export interface CheckpointState {
   readonly maxTimestampOffset: Offset
   readonly indexEntries: number
   /**
-   * The time at which that segment began, so that restarts do not postpone its roll. Undefined in checkpoints of
-   * earlier versions.
+   * The time at which the segment that contains `written` began, so that restarts do not postpone its roll. Undefined
+   * in checkpoints of earlier versions.
    */
   readonly firstMs?: number | undefined
 }

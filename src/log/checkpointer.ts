@@ -15,7 +15,8 @@ export class Checkpointer {
   #logStartOffset = 0 as Offset
   #last: Promise<void> = Promise.resolve()
   /**
-   * Set permanently by {@link relax}. A log that leaves `always` is marked as ordered again only after it is reopened.
+   * Whether the log has left the flush mode `always`. If so, no checkpoint claims that writes are `ordered` until the
+   * log is reopened, even if it returns to that mode.
    */
   #relaxed = false
   /** The last state that was written. */
@@ -57,7 +58,10 @@ export class Checkpointer {
     return saved
   }
 
-  /** Durably records that writes are no longer ordered. Older states that are still queued cannot undo this. */
+  /**
+   * Durably records that writes may now reach the disk in any order. Older checkpoints that are still queued cannot
+   * undo this.
+   */
   relax (state: CheckpointState, epochs: LeaderEpochs): Promise<void> {
     this.#relaxed = true
     return this.save({ ...state, ordered: false }, epochs, true)

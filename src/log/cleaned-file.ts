@@ -2,7 +2,7 @@
  * The file `cleaned` records how far this replica has compacted its log. Losing it only repeats work, and a log reset
  * removes it.
  *
- * It is a checked file with one f64 for each field of {@link Cleaned}, in the order of {@link fields}.
+ * It is a checksummed file with one f64 for each field of {@link Cleaned}, in the order of {@link fields}.
  */
 import { join } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
@@ -13,18 +13,30 @@ export const cleanedName = 'cleaned'
 const formatVersion = 1
 
 export interface Cleaned {
-  /** No record below this offset is superseded by another one below it. It may lie inside a batch. */
+  /**
+   * The log is compacted below this offset: no record there is superseded by another record there. The offset may lie
+   * inside a batch.
+   */
   readonly cleanEnd: Offset
-  /** A `cleanEnd` that this replica reached at least `delete.retention.ms` ago. */
+  /** An offset up to which this replica had compacted its log at least `delete.retention.ms` ago. */
   readonly agedEnd: Offset
-  /** The `cleanEnd` that becomes the next `agedEnd`, and the wall-clock time by which it was reached. */
+  /**
+   * A value of `cleanEnd`, and the wall-clock time by which compaction had reached it. It becomes `agedEnd` once
+   * `delete.retention.ms` has passed.
+   */
   readonly agingEnd: Offset
   readonly agingSinceMs: number
-  /** The first tombstone or marker below `cleanEnd` that waits to be purged; Infinity if there is none. */
+  /**
+   * The offset of the first tombstone or transaction marker below `cleanEnd` that a later round may remove; Infinity if
+   * there is none.
+   */
   readonly purgeFrom: number
   /** The number of tombstones that the last round left below `cleanEnd`. */
   readonly tombstones: number
-  /** The edition of the leader's log from which this log was first copied; undefined if none was saved. */
+  /**
+   * Identifies the version of the leader's compacted log that this log began to copy when it was empty; undefined if
+   * none was saved.
+   */
   readonly edition: number | undefined
 }
 

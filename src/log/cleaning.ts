@@ -1,6 +1,7 @@
 /**
- * The slow steps of one compaction round: mapping the keys, and copying segments without what the map makes obsolete.
- * They need only a disk and plain data, so they can run on another thread, and they change no file of the log.
+ * The slow steps of one compaction round: mapping each key to its newest offset, and copying segments without the
+ * superseded records. They need only a disk and plain data, so they can run on another thread. They change no file of
+ * the log.
  */
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
@@ -31,9 +32,9 @@ const sleepMsMax = 50
 const savedMs = 100
 
 export interface CleaningLimits {
-  /** The memory of the key map. */
+  /** The memory limit of the map from keys to offsets, in bytes. */
   readonly memoryBytes: number
-  /** The limit on the bytes read and written; Infinity for none. */
+  /** The limit on the bytes read and written per second; Infinity for none. */
   readonly bytesPerSecond: number
   /** The seed of the key map's hash. */
   readonly seed: number
@@ -43,7 +44,10 @@ export interface CleaningLimits {
 export interface CleaningPorts {
   readonly disk: Disk
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Called after each megabyte or so, also with 0, so that a round on a reactor thread can yield to other work. */
+  /**
+   * Waits for the throttle. It is called after each megabyte or so, even with a delay of 0, so that compaction on a
+   * thread that also serves requests yields to them.
+   */
   readonly sleep: (delayMs: number) => Promise<void>
 }
 
@@ -52,9 +56,11 @@ export class Cleaning implements CleanerTurn {
   readonly #ports: CleaningPorts
   readonly #records = new KeyedRecords()
   #keys: KeyMap | undefined
-  /** What the map step leaves for the copies. */
+  /** The results of {@link map}, which {@link copy} needs. */
   #mapped: { readonly request: MapRequest, readonly batches: InputBatches, readonly filter: BatchFilter } | undefined
-  /** The time until which the bytes so far have used up the throttle's budget. */
+  /**
+   * The time at which the bytes processed so far would be finished at the throttled rate. The round sleeps until then.
+   */
   #paidUntilMs = -Infinity
 
   constructor (limits: CleaningLimits, ports: CleaningPorts) {
@@ -101,7 +107,8 @@ export class Cleaning implements CleanerTurn {
           return true
         }, copy.drain)
       }
-      // Only a swap removes an `.aborted` file, and until then the segment cannot merge.
+      // If the segment no longer holds aborted batches, replace it even if no batch changed. Only that removes its
+      // `.aborted` file, which keeps it from being merged with other segments.
       if (inputs[0]!.hasAborted && !hasAborted) copy.change()
       const output = await copy.finish()
       return { state: 'copied', output: output === undefined ? undefined : { ...output, hasAborted }, ...filter.left }
@@ -117,7 +124,7 @@ export class Cleaning implements CleanerTurn {
     this.#keys = this.#mapped = undefined
   }
 
-  /** Returns the offset of the first record that does not fit into the map, or else the end of the request. */
+  /** Adds the batch's keys to the map. Returns the offset of the first record that does not fit, or `to` if all fit. */
   #mapBatch (batch: Uint8Array, keys: KeyMap, { from, to, logStartOffset }: MapRequest): number {
     const records = this.#records
     if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset) || !records.open(batch)) return to

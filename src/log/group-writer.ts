@@ -13,7 +13,7 @@ import type { LogConfig } from './log-config.ts'
 import type { LogWritten } from './log-message.ts'
 import type { Segment } from './segment.ts'
 
-/** A group of up to this size preallocates zeros after itself. */
+/** A synced write of up to this size that extends the file also preallocates zeros after its data. */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
 const zeros = new Uint8Array(1 << 20)
@@ -42,7 +42,7 @@ export class GroupWriter {
   #inFlight = false
   /** Resolves {@link settled} when the write in flight completes. */
   #settled: (() => void) | undefined
-  /** The point that the log reaches when the group is written. */
+  /** The end of the written log once the current write completes. */
   end: LogPoint
   bytes = 0
   /** Whether the group, and everything before it, is on disk when the write completes. */

@@ -1,14 +1,15 @@
 /**
- * Tracks the hidden batches near the end of a log, so that a fetch keeps waiting until there is a visible batch.
+ * Tracks the hidden batches (control batches that only brokers read) near the end of a log, so that a fetch keeps
+ * waiting until there is a batch for the client.
  *
  * ```
  *  visible | hidden | visible | hidden        a run is a sequence of adjacent hidden batches
  *                             ^ visibleEnd    if the readable end lies within a run or at its end
  * ```
  * Only the newest runs since the log was opened are known, and all other batches count as visible. That errs on the
- * safe side: the reader gets a filler at once, whereas the opposite error would make it wait although a record is
- * available. The log of a compacted topic also loads its last runs when it is opened, because its clients are told the
- * visible end as the end offset.
+ * safe side: the fetch returns early with a placeholder batch, whereas the opposite error would make it wait although a
+ * record is available. The log of a compacted topic also loads its last runs when it is opened, because its clients are
+ * told the visible end as the end offset.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -17,7 +18,10 @@ import { walkLog } from './replay.ts'
 import type { Segment } from './segment.ts'
 
 const runsMax = 64
-/** How far below the high watermark {@link HiddenRuns.load} searches. An election or a compaction takes one offset. */
+/**
+ * The number of offsets below the high watermark that {@link HiddenRuns.load} searches at most. Each election or
+ * compaction entry adds only one hidden offset.
+ */
 const loadedOffsetsMax = 4 ** 8
 
 export class HiddenRuns {
@@ -25,8 +29,8 @@ export class HiddenRuns {
   readonly #runs: number[] = []
 
   /**
-   * Reads the runs from the last visible batch below the high watermark on. Batches can only be read forwards, so each
-   * attempt starts further back.
+   * Finds the hidden batches at the end of the log, back to the last visible batch below the high watermark. Batches
+   * can only be read forwards, so each attempt starts further back until it includes a visible one.
    *
    * @throws if a read fails
    */

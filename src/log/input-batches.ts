@@ -1,6 +1,6 @@
 /**
  * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Every checksum and offset
- * is verified, so that damage never gets a fresh checksum.
+ * is verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
@@ -35,9 +35,10 @@ export class InputBatches {
   }
 
   /**
-   * Calls `visit` for each batch of the segment until it returns false. The batch is borrowed, and may be changed.
+   * Calls `visit` for each batch of the segment until it returns false. The batch's bytes are valid only during that
+   * call, and `visit` may modify them.
    *
-   * @param drain  called after the batches of each read
+   * @param drain  awaited after the batches of each file read, so that the caller can write its output
    * @throws Interruption if the segment is damaged
    */
   async walk (input: Input, visit: (batch: Uint8Array) => boolean, drain?: () => Promise<void>): Promise<void> {
@@ -70,7 +71,9 @@ export class InputBatches {
     }
   }
 
-  /** Reads on this thread, which leaves libuv's pool to the reactors. */
+  /**
+   * Reads synchronously, so that compaction does not occupy libuv's pool, which the threads that serve requests need.
+   */
   #read (file: DiskFile, position: number, count: number): Uint8Array {
     if (this.#buffer.length < count) this.#buffer = new Uint8Array(count)
     return this.#buffer.subarray(0, file.readNow(this.#buffer.subarray(0, count), position))

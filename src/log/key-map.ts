@@ -12,9 +12,14 @@ import { assert } from '../base/assert.ts'
 
 const headerWords = 2
 const loadMax = 0.75
-/** The entries start this small, because most rounds have few keys. They grow only once, to avoid large copies. */
+/**
+ * The initial size limit of the entries array, in 4-byte words. It is small because most rounds have few keys. The
+ * array grows only once, to its full size, to avoid large copies.
+ */
 const firstWordsMax = 1 << 18
-/** Entries store their offset relative to the first one. */
+/**
+ * The largest distance between two offsets in the map. An entry stores its offset relative to the first, in 32 bits.
+ */
 const spanMax = 2 ** 31 - 1
 
 export class KeyMap {
@@ -26,7 +31,7 @@ export class KeyMap {
   #size = 0
   #firstOffset = 0
 
-  /** @param keysMax  an upper bound on the number of keys, which keeps the slots of a small round small */
+  /** @param keysMax  an upper bound on the number of keys, so that a small round allocates only a small hash table */
   constructor ({ bytesMax, keysMax, seed }: { bytesMax: number, keysMax: number, seed: number }) {
     assert(bytesMax >= 64, 'a key map has at least two slots')
     const slots = 2 ** Math.floor(Math.log2(Math.min(bytesMax / 32, 4 * Math.max(1, keysMax))))
@@ -59,7 +64,7 @@ export class KeyMap {
     return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
   }
 
-  /** Frees the memory at once, because an idle thread may not collect garbage for a long time. */
+  /** Frees the memory immediately, because an idle thread may not collect garbage for a long time. */
   free (): void {
     this.#slots.buffer.transfer(0)
     this.#words.buffer.transfer(0)
@@ -99,7 +104,7 @@ export class KeyMap {
   }
 }
 
-/** Returns the next four of the `left` bytes at `at`, padded with zeros. */
+/** Returns the four bytes at `at` as one number. If fewer than four are `left`, the missing ones count as zeros. */
 function wordAt (view: DataView, at: number, left: number): number {
   if (left >= 4) return view.getInt32(at, true)
   let word = 0

@@ -39,7 +39,7 @@ import { loadTimes } from './segment-files.ts'
 import { SwapError } from './segment-swap.ts'
 import { copyPath, type Segment } from './segment.ts'
 
-/** Compaction leaves this much of the disk free, because appends need it more. */
+/** Compaction leaves this many bytes of the disk free, so that appends can continue. */
 export const cleanerSpace = { freeBytesMin: 64 << 20 } // lower in simulations, whose disks are small
 
 /** The parts of the log that compaction works with. */
@@ -61,13 +61,13 @@ interface Running {
   readonly stop: StopFlag
   readonly startedMs: number
   turn: CleanerTurn | undefined
-  /** The end of the keys to map. The map step lowers it if the map fills up. */
+  /** The exclusive end of the offsets whose keys this round maps. It is lowered if the key map fills up. */
   end: Offset
   isPartial: boolean
   keys: number
   /** The segments below this offset are done. */
   next: number
-  /** The segments that are being copied or swapped, whose copy may exist. */
+  /** The segments that are being copied or replaced by their copy. The copy's file may exist. */
   group: { readonly segments: readonly Segment[], readonly inputs: readonly Input[] } | undefined
   merges: boolean
   left: Left
@@ -84,9 +84,12 @@ export class LogCompaction {
   readonly #onRound: LogOptions['onRound']
   #running: Running | undefined
   #damaged: Segment | undefined
-  /** Set if the last round ran out of space. With no more space and no more keys, another would do the same. */
+  /**
+   * Set if the last round ran out of disk space. Another round would fail too, unless the free space or `cleanTo` has
+   * grown beyond these values.
+   */
   #full: { readonly freeBytes: number, readonly cleanTo: Offset } | undefined
-  /** The segment of the last event 'swapped'. */
+  /** The compacted segment that the last 'swapped' event put into the log. */
   swapped: Swapped | undefined
   /** The outcome of the last event 'round-ended'. */
   outcome: RoundOutcome | undefined
@@ -134,7 +137,7 @@ export class LogCompaction {
     return isKnown
   }
 
-  /** Whether a round with these bounds can start, and would advance `cleanEnd` or purge something. */
+  /** Whether a round with these bounds can start, and would compact more of the log or remove tombstones or markers. */
   hasWork (bounds: Bounds): boolean {
     if (this.isRunning || !this.#log.canSave()) return false
     if (this.#damaged !== undefined && this.#files.segments.includes(this.#damaged)) return false
@@ -143,10 +146,13 @@ export class LogCompaction {
     return end > cleanEnd || Math.min(end, bounds.purgeBelow) > purgeFrom
   }
 
-  /** Starts a round if {@link hasWork}. The events 'swapped' and, once, 'round-ended' follow. */
+  /**
+   * Starts a round if {@link hasWork}, and returns whether it did. The log then reports 'swapped' for each compacted
+   * segment that it installs, and 'round-ended' at the end.
+   */
   start (round: Round, out: EffectSink): boolean {
     if (!this.hasWork(round)) return false
-    // A segment below the log start could hold the old value of a tombstone that this round purges.
+    // First remove the segments below the log start. One of them could hold a value whose tombstone this round removes.
     this.#log.start.release(out)
     this.#running = {
       round,
@@ -167,12 +173,12 @@ export class LogCompaction {
     return true
   }
 
-  /** Makes the round in flight end soon. The segments that it has swapped stay compacted. */
+  /** Asks the running round to end soon. The segments that it has already replaced stay compacted. */
   stop (): void {
     this.#running?.stop.fill(1)
   }
 
-  /** Releases what a round holds when the log closes. No job may be in flight. */
+  /** Frees a running round's key map and removes its unfinished copy, when the log closes. No job may be in flight. */
   async close (): Promise<void> {
     if (this.#running !== undefined) await this.#release(this.#running)
   }
@@ -185,7 +191,7 @@ export class LogCompaction {
     if (job === 'clean-end') return this.#ended(error === undefined ? value as RoundOutcome : failure(error))
     if (error instanceof SwapError) return 'broken'
     if (job === 'swap') {
-      // The log removes no segments during a swap.
+      // Segments below the log start could not be removed during the swap, so remove them now.
       this.#log.start.release(out)
       if (error === undefined) return this.#swapped(running, value as Swapped | undefined, out)
     }
@@ -242,7 +248,8 @@ export class LogCompaction {
       to: end,
       logStartOffset: this.#log.start.offset,
       purgeBelow,
-      // A start from an older snapshot may find a transaction open, and must then meet its marker.
+      // Keep the transaction markers above the oldest snapshot. A restart from that snapshot may find a transaction
+      // open, and needs the marker to end it.
       markersBelow: Math.min(purgeBelow, oldestSnapshotOffset),
       producers: round.producers,
       freeBytesMin: freeBytesMin(round),
@@ -279,7 +286,8 @@ export class LogCompaction {
     const { segments, inputs } = running.group!
     const isInLog = this.#files.segments.includes(segments[0]!)
     if (!isInLog || (result.state === 'full' && inputs.length > 1)) {
-      // Retention has removed an input, or the merged copy does not fit. The round goes on with another group.
+      // Retention has removed an input, or the merged copy does not fit on the disk. The round drops the copy and
+      // continues, in the second case without merging segments.
       if (isInLog) running.merges = false
       return this.#log.jobs.start('swap', out, () => this.#removeCopy(running))
     }
@@ -298,7 +306,8 @@ export class LogCompaction {
       pass()
       return this.#copyNext(running, out)
     }
-    // A follower must not get an old value from memory, and then a gap for its tombstone from the file.
+    // Drop the cached batches first. Otherwise a follower could get an old value from memory, and then read from the
+    // compacted file, which lacks that value's tombstone.
     this.#log.appender.dropBelow(end)
     this.#log.jobs.start('swap', out, async (): Promise<Swapped | undefined> => {
       if (running.stop[0] === 1 || !await this.#files.swap(segments, output)) return await this.#removeCopy(running)
@@ -323,17 +332,19 @@ export class LogCompaction {
     this.#log.jobs.start('clean-end', out, async (): Promise<RoundOutcome> => {
       await this.#release(running)
       if (outcome.state === 'full' && running.group !== undefined) {
-        // Space may have returned since the copy failed, so the next round never needs more than any copy would.
+        // Space may have been freed since the copy failed. The recorded value is capped at what the copy needs, because
+        // the next round waits for more free space than this.
         const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
         const freeBytes = Math.min(enoughBytes, await this.#files.freeBytes())
         this.#full = { freeBytes, cleanTo: running.round.cleanTo }
       }
       if (outcome.state !== 'done') return outcome
-      // The log may have been reset meanwhile, and the new one is not clean.
+      // The log may have been reset meanwhile, and the new log must not be recorded as compacted.
       if (running.stop[0] === 1) return { state: 'stopped' }
       const { end, left: { purgeFrom, tombstones } } = running
       const { cleanEnd } = this.cleaned
-      // A round that its limit kept below `cleanEnd` knows nothing about the rest.
+      // A round that ended below `cleanEnd` has not seen the tombstones after its end, so it assumes that some remain
+      // there.
       await this.#files.saveCleaned(
         end >= cleanEnd ? { cleanEnd: end, purgeFrom, tombstones } : { purgeFrom: Math.min(purgeFrom, end) }
       )
@@ -359,7 +370,9 @@ export class LogCompaction {
     await this.#removeCopy(running)
   }
 
-  /** It never throws, because the next copy or the next start removes the file too. */
+  /**
+   * Removes the file of an unused copy. Errors are ignored, because the next copy or the next startup removes it too.
+   */
   async #removeCopy ({ group }: Running): Promise<undefined> {
     if (group === undefined) return
     await this.#disk.remove(copyPath(this.#files.directory, group.inputs[0]!.base)).catch(() => {})

@@ -69,7 +69,8 @@ export class LogFiles {
   startOffset: Offset
   #startSaved: Offset
   /**
-   * The flush mode in effect. While `leavingAlways` is set, a change of mode waits for the checkpoint that records it.
+   * The flush mode in effect. After a change away from `always`, it stays `always`, and `leavingAlways` is set, until a
+   * checkpoint has recorded the change.
    */
   flush: FlushMode
   leavingAlways = false
@@ -88,7 +89,10 @@ export class LogFiles {
   #syncing: Promise<void> = Promise.resolve()
   /** Counts truncations and resets, so that a sync that began before one does not claim the removed batches. */
   #cuts = 0
-  /** Serializes the work on closed segments: writing their index files, syncing them under `os`, and swaps. */
+  /**
+   * Serializes the work on closed segments: writing their index files, syncing them in flush mode `os`, and replacing
+   * them by compacted copies.
+   */
   #retiring: Promise<void> = Promise.resolve()
   /** The segment that a roll is creating or failed to create. Its file may exist. */
   #begun: Segment | undefined
@@ -131,7 +135,10 @@ export class LogFiles {
     return this.synced.offset === this.written.offset
   }
 
-  /** Whether a sync of the newest file has failed. The file must then be replaced, whatever kind of failure follows. */
+  /**
+   * Whether a sync of the newest file has failed. If so, the file must be replaced by a copy, even if the failure that
+   * the log is handling is a different one, such as a full disk.
+   */
   get isSuspect (): boolean {
     return this.#suspect !== undefined && this.#suspect === this.writing.file
   }
@@ -155,14 +162,16 @@ export class LogFiles {
     }
   }
 
-  /** The segments without those below the log start, which are kept only for the log's owner. */
+  /**
+   * The segments that clients can read. This omits those wholly below the log start, which only the log's owner needs.
+   */
   get readableSegments (): readonly Segment[] {
     const { segments, startOffset } = this
     const first = segments.findIndex((_, index) => (segments[index + 1]?.base ?? Infinity) > startOffset)
     return first === 0 ? segments : segments.slice(first)
   }
 
-  /** The offset from which the owner needs the files as they are. */
+  /** The log's owner needs the files at and after this offset, so they may be neither deleted nor compacted. */
   get keptFrom (): number {
     return this.#keptFrom()
   }
@@ -188,7 +197,10 @@ export class LogFiles {
     await this.#checkpoints.save(this.state(), this.epochs, false)
   }
 
-  /** Saves the owner's table of pending messages, so that a start need not rebuild it from the log. */
+  /**
+   * Saves a snapshot of the owner's table of pending messages, so that the next startup need not rebuild it from the
+   * log.
+   */
   async saveRows ({ offset, bytes }: ProducerStates): Promise<void> {
     await this.#rows.save(offset, bytes)
   }
@@ -235,12 +247,13 @@ export class LogFiles {
   }
 
   /**
-   * Syncs the log and then the checkpoint, before a compaction round. A power loss must not take a record or marker
-   * that the round relied on, nor leave a checkpoint that points into a segment which has shrunk.
+   * Syncs the log and then the checkpoint, before a compaction round. Otherwise a power loss could remove the newer
+   * record or the marker that justified a deletion, or leave a checkpoint that points into a segment which has shrunk.
    */
   async syncAll (): Promise<void> {
     if (!this.isSynced) await this.sync()
-    // After a roll under `os`, the synced offset may still be recorded as the end of the previous segment.
+    // After a roll in flush mode `os`, the synced point may still name the end of the previous segment, which
+    // compaction may shrink. Record it as the start of the next segment instead.
     const { offset } = this.synced
     if (this.segments.some(({ base }) => base === offset && base <= this.writing.base)) {
       this.synced = { offset, segmentBase: offset, segmentSize: 0 }
@@ -277,7 +290,8 @@ export class LogFiles {
     if (from.preallocatedEnd > from.size) await from.file!.truncate(from.size)
     // This also waits for the syncs of earlier segments, which may have been closed under `os`.
     if (waits) await this.sync()
-    // A time index from an earlier clean stop looks complete, but lacks the batches appended since.
+    // Remove any time index that an earlier clean shutdown wrote. It would look complete to recovery, but lacks the
+    // batches appended since.
     await this.#disk.remove(segmentPath(this.directory, from.base, 'timeindex'))
     from.indexSaved = 0
     this.#begun = to
@@ -402,7 +416,7 @@ export class LogFiles {
     const file = segment.file!
     const path = segmentPath(this.directory, segment.base, 'log')
     await this.#removeBegun()
-    // Under `interval`, a snapshot may cover batches that were written and are now truncated.
+    // In flush mode `interval`, a snapshot may cover batches that were written but not synced, and are now discarded.
     await this.#snapshots.truncate(this.written.offset)
     await this.#rows.truncate(this.written.offset)
     await copyFile(this.#disk, file, path, segment.size)
@@ -502,8 +516,8 @@ export class LogFiles {
    */
   async saveStart (): Promise<Offset> {
     const wanted = this.startOffset
-    // Sync only if needed, never alongside a synchronous write: the kernel may report lost data to only one of two
-    // concurrent syncs.
+    // Sync only if needed, so that this never runs alongside a write in flush mode `always`: the kernel may report lost
+    // data to only one of two concurrent syncs.
     if (this.#trustWritten && this.synced.offset < wanted && !this.isSynced) await this.sync()
     const { offset } = this.#trustWritten ? this.synced : this.written
     const start = Math.max(this.#startSaved, Math.min(wanted, this.startOffset, offset)) as Offset
@@ -514,7 +528,7 @@ export class LogFiles {
 
   /**
    * Detaches the segments that lie wholly below `offset`, except those that the owner still needs. {@link remove}
-   * deletes their files later. During a swap it detaches nothing.
+   * deletes their files later. Nothing is detached while compaction is replacing segments.
    */
   takeBelow (offset: Offset): Segment[] {
     if (this.#isSwapping) return []
@@ -529,7 +543,7 @@ export class LogFiles {
   async remove (segments: readonly Segment[]): Promise<void> {
     await this.#retiring
     await removeSegments(this.#disk, this.directory, segments)
-    // A start cannot use these snapshots, because the entries that followed them are gone.
+    // These snapshots of the pending messages are useless at startup, because the entries that followed them are gone.
     await this.#rows.removeBelow(this.segments[0]!.base)
   }
 

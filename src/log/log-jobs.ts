@@ -16,13 +16,16 @@ export class LogJobs {
     return this.#inFlight.has(job)
   }
 
-  /** Schedules the job as an effect. If the job fails, its completion carries `onError` instead of the result. */
+  /**
+   * Starts the job once the actor has handled the current message. If the job fails, the `value` of its completion
+   * message is `onError`.
+   */
   start (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
     this.#inFlight.set(job, Promise.resolve())
     out.effect({ run: post => this.run(job, post, work, onError) })
   }
 
-  /** Starts the job from within a running effect. */
+  /** Starts the job immediately. This is for callers that already run as an effect, outside the actor's `receive`. */
   run (job: JobName, post: Post, work: Work, onError?: unknown): void {
     const done = (error: unknown, value: unknown): void => post<LogJobDone>({ kind: 'log-job-done', job, error, value })
     this.#inFlight.set(job, work().then(value => done(undefined, value), error => done(error, onError)))
@@ -34,8 +37,8 @@ export class LogJobs {
   }
 
   /**
-   * Resolves when all jobs have finished, or with 'others' all that are neither exclusive nor long. An exclusive job
-   * waits for those before it touches the files.
+   * Resolves when the jobs in flight have finished. With 'others' it ignores {@link exclusiveJobs} and
+   * {@link longJobs}; an exclusive job uses this to wait for the rest before it touches the files.
    */
   async settled (which: 'all' | 'others'): Promise<void> {
     const isAwaited = (job: JobName): boolean => which === 'all' || !(exclusiveJobs.has(job) || longJobs.has(job))

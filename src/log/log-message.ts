@@ -4,7 +4,7 @@ import type { Message } from '../base/effect.ts'
 /** The reason why the log rejects appends at the moment. The owner returns an error to writers, which may retry. */
 export type LogRejection = 'full' | 'sync-failed' | 'truncating' | 'broken' | 'closed'
 
-/** The effect of a completion, as the log's owner sees it. */
+/** The change that the log reports to its owner after it has handled the completion of a write or a background job. */
 export type LogEvent =
   'none' |
   /** `durableEndOffset` advanced. */
@@ -24,11 +24,11 @@ export type LogEvent =
   'start-moved' |
   /** The requested truncation or restart has completed. */
   'truncated' |
-  /** A compacted segment has replaced its inputs; see `compaction.swapped`. */
+  /** Compaction has replaced one or more segments by a compacted one; see `compaction.swapped`. */
   'swapped' |
-  /** See `compaction.outcome`. */
+  /** A compaction round has ended; see `compaction.outcome`. */
   'round-ended' |
-  /** These two complete `compaction.save` and `compaction.loadTimes`. */
+  /** 'cleaned-saved' reports the end of `compaction.save`, and 'times-loaded' the success of `compaction.loadTimes`. */
   'cleaned-saved' |
   'times-loaded'
 

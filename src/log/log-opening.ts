@@ -28,8 +28,8 @@ export interface LogOptions {
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
   /**
-   * Returns the offset from which the owner needs the files, even below the log start. Called whenever segments could
-   * be deleted.
+   * Returns an offset at and after which the owner needs the files, even if they lie below the log start. Called
+   * whenever segments could be deleted or compacted.
    */
   readonly keptFrom?: () => number
   /** Runs the scans of whole segments. By default they run on this thread, in pieces. */

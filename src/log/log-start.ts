@@ -36,8 +36,8 @@ export class LogStart {
   }
 
   /**
-   * Handles a start `offset` that has become durable. If it did not advance, the request waits for unwritten batches
-   * and for {@link retry}.
+   * Handles a log start `offset` that has become durable. If it is no higher than before, the requested start lies in
+   * batches that are not written yet, and a later {@link retry} saves it.
    */
   moved (offset: Offset, canSave: boolean, out: EffectSink): void {
     const isFurther = offset > this.offset

@@ -60,7 +60,7 @@ export type OpenedLog =
   /** A damaged log must not be served; see {@link LogDamage}. */
   { readonly state: 'damaged', readonly damage: LogDamage }
 
-/** A full disk counts as full until it has this much free space. */
+/** After the disk was full, the log accepts appends again once this many bytes are free. */
 const spaceBytesMin = 4 << 20
 
 export class Log extends ReadableLog implements Effect {
@@ -86,11 +86,14 @@ export class Log extends ReadableLog implements Effect {
   #restartWanted: LogRestart | undefined
   #lastSyncMs = 0
   /**
-   * Called with each appended batch (borrowed) and its future file position, so that the owner need not read it back
-   * from the log.
+   * Called with each appended batch and its future file position, so that the owner need not read it back from the log.
+   * The bytes are valid only during the call.
    */
   onAppend: ((batch: Uint8Array, offset: Offset, term: Term, segment: Offset, position: number) => void) | undefined
-  /** A group that begins below this offset counts as written only after a sync; see {@link syncAppended}. */
+  /**
+   * A write that begins below this offset counts as durable only after a sync, in any flush mode; see
+   * {@link syncAppended}.
+   */
   #syncedBelow = 0 as Offset
 
   private constructor (options: LogOptions, files: LogFiles, logStartOffset: Offset) {
@@ -186,8 +189,8 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Applies new settings at once. Only a change away from `always` waits for the next {@link maintain}, which first
-   * records it durably.
+   * Applies new settings immediately, with one exception: a change of the flush mode away from `always` takes effect
+   * only after the next {@link maintain} has recorded it durably.
    */
   configure (config: LogConfig): void {
     this.#config = config
@@ -255,7 +258,9 @@ export class Log extends ReadableLog implements Effect {
     }
   }
 
-  /** Starts a group write, unless one is in flight. In that case its completion starts the next. */
+  /**
+   * Starts writing the unwritten batches. If a write is already in flight, its completion starts the next one instead.
+   */
   flush (out: EffectSink): void {
     if (this.#busy !== 'no' || !this.#appender.hasUnwritten || this.#rejection !== undefined) return
     this.#busy = 'write'
@@ -263,8 +268,8 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Runs the log's effect: writes the unwritten batches of one segment as a group, or first does a roll or sync that
-   * must precede them.
+   * Writes the unwritten batches of one segment in a single write. If a roll or a sync must precede them, it starts
+   * that instead. The runtime calls this after {@link flush} has scheduled it.
    */
   run (post: Post): void {
     const files = this.#files
@@ -484,8 +489,9 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Runs the periodic work: the sync of `interval`, the check whether a full disk has free space again, and retries.
-   * Call it about every 100 ms. With `mustSync` it starts a background sync, even under `os`.
+   * Runs the periodic work: the sync of flush mode `interval`, the check whether a full disk has free space again, and
+   * retries. Call it about every 100 ms. With `mustSync` it syncs any unsynced data in the background now, even in
+   * flush mode `os`.
    */
   maintain (nowMs: number, out: EffectSink, mustSync = false): void {
     if (this.#rejection === 'broken') return
@@ -566,8 +572,8 @@ export class Log extends ReadableLog implements Effect {
 
   /**
    * Rolls the active segment if it is too old, and removes the expired segments below `limit`.
-   * @param hiddenBytes  the bytes after the log start that clients cannot read. They do not count towards the size
-   *   limit, so that they displace no readable data.
+   * @param hiddenBytes  the number of bytes after the log start that clients cannot read. They do not count towards the
+   *   size limit, so that they displace no readable data.
    */
   applyRetention (wallMs: number, out: EffectSink, limit = Infinity, hiddenBytes = 0): void {
     this.#start.release(out)

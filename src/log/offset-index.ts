@@ -8,7 +8,9 @@ import type { Offset } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 
 export const offsetEntryBytes = 8
-/** A segment never spans more offsets or bytes than an entry can hold. */
+/**
+ * The limit on a segment's offsets and on its bytes, so that relative offsets and positions fit into an index entry.
+ */
 export const segmentSpanMax = 2 ** 31 - 1
 
 export class OffsetIndex {

@@ -1,7 +1,7 @@
 /**
- * A pool of reusable read buffers. Sizes are quarter steps between powers of two, because most reads want slightly more
- * than a power of two. When the pool is exhausted, a read gets a small unpooled buffer instead of waiting for a lease
- * that a slow client holds.
+ * A pool of reusable read buffers. There are four sizes per power of two (1, 1.25, 1.5 and 1.75 times), because most
+ * reads want slightly more than a power of two. When the pool is exhausted, a read gets a small unpooled buffer instead
+ * of waiting for one that a slow client holds.
  */
 import { assert } from '../base/assert.ts'
 

@@ -1,18 +1,19 @@
 /**
- * Decides which reads run on the calling thread: those that the page cache will probably serve, which then cost half of
- * a round trip through libuv's pool. A file's next read is expected to be as fast as its last. If a read on this thread
- * turns out to be slow, all reads go to the pool for a second, so a slow disk blocks the thread at most once a second.
+ * Decides which reads run synchronously on the calling thread: those that the page cache will probably serve, which
+ * then cost half as much as in libuv's pool. A file's next read is expected to be as fast as its last. If a synchronous
+ * read turns out to be slow, all reads go to the pool for a second, so a slow disk blocks the thread at most once a
+ * second.
  */
 import type { Clock } from '../base/clock.ts'
 
 /**
- * The limit for a fast read. It is far above the time to copy a megabyte, and far below the stall that a slow disk
- * causes.
+ * A read that takes at most this long counts as fast. The limit is far above the time to copy a megabyte, and far below
+ * the stall that a slow disk causes.
  */
 const quickMs = 2
 const slowWindowMs = 1000
 
-/** The state that is kept for each file. */
+/** Records for one file whether its last read was fast. */
 export interface Paced {
   quick: boolean
 }

@@ -18,7 +18,7 @@ export interface ReadPlan {
   readonly indexed: boolean
   /** The {@link Segment.version}, which tells the reader whether its cached index is still valid. */
   readonly version: number
-  /** An upper bound on the bytes that can be read from `position` on. */
+  /** An upper bound on the number of bytes that can be read from `position` on. */
   readonly bytes: number
   readonly offset: Offset
   /** The exclusive end of the read. The reader drops batches at or above it. */
@@ -26,19 +26,21 @@ export interface ReadPlan {
   readonly highWatermark: Offset
   /** Whether the bytes are almost certainly in the page cache, so that the reactor thread may read them. */
   readonly hot: boolean
-  /** Whether to omit hidden batches, as reads for clients do. */
+  /** Whether to omit the control batches that only brokers read. True in reads for clients. */
   readonly visibleOnly: boolean
   /**
-   * For readers of committed messages, the aborted ranges to omit between `offset` and `endOffset`, ordered by first
-   * offset. If null, the reader loads them from the segment's file; see `aborted-files.ts`.
+   * The offset ranges of the aborted transactions to omit between `offset` and `endOffset`, ordered by first offset,
+   * for a reader of committed messages. If null, the reader loads them from the segment's `.aborted` file.
    */
   readonly aborted: readonly AbortedRange[] | null
   /**
-   * If all batches in the range are hidden, the term of the last one: the reader then returns a filler without reading.
-   * Undefined if there may be something to read.
+   * Set if the range holds only control batches that clients must not see, to the term of the last one. The reader then
+   * reads nothing, and returns a placeholder batch that moves the client past the range.
    */
   readonly fillerTerm: Term | undefined
-  /** The exact bytes, if they are in the log's memory. They are valid only inside `receive`. */
+  /**
+   * The requested batches, if they are in the log's memory. They are valid only while the current message is handled.
+   */
   readonly memory: Uint8Array | undefined
 }
 
@@ -88,8 +90,8 @@ export function planRead (
 export const fillerOffsetsMax = 2 ** 31 - 1
 
 /**
- * Returns the plan for a client when all batches from `offset` to `endOffset` are hidden. The plan has no bytes, so it
- * does not make a waiting fetch respond early.
+ * Returns the plan for a client when the range from `offset` to `endOffset` holds only control batches that it must not
+ * see. The plan counts as 0 bytes, so it does not make a waiting fetch respond early.
  */
 export function planFiller (offset: Offset, endOffset: Offset, highWatermark: Offset, term: Term): ReadPlan {
   return {

@@ -32,7 +32,7 @@ export interface ReadThrottleOptions {
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   readonly #bytesMax: number
-  /** The bytes that may be read now. A negative value is a debt that must be paid off first. */
+  /** The number of bytes that may be read now. A negative value is a debt that must be paid off first. */
   #bytes: number
   #asOfMs: number
   #waiting: Waiting[] = []

@@ -135,7 +135,9 @@ export abstract class ReadableLog {
     return offset < this.logStartOffset ? undefined : this.#plan(offset, maxBytes, endOffset, true, aborted)
   }
 
-  /** Like {@link read}, but for other replicas: it includes hidden batches and may start at {@link firstOffset}. */
+  /**
+   * Like {@link read}, but for other replicas: it includes all control batches and may start at {@link firstOffset}.
+   */
   readStored (offset: Offset, maxBytes: number, endOffset: Offset): ReadPlan | undefined {
     return offset < this.firstOffset ? undefined : this.#plan(offset, maxBytes, endOffset, false, noneAborted)
   }

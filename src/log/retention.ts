@@ -42,8 +42,8 @@ export interface Expired {
 export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
 
 /**
- * Returns the time of the newest record in a closed segment whose times are loaded. That is the file's last write if
- * there is no timestamp, or one in the future.
+ * Returns the time of the newest record in a closed segment whose timestamps are loaded. If the segment has no
+ * timestamp, or its largest lies in the future, the time of the file's last write is used instead.
  */
 export function youngestMs ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wallMs: number): number {
   return maxTimestamp < 0 || maxTimestamp > wallMs ? writtenMs ?? firstMs : maxTimestamp
@@ -96,8 +96,8 @@ export function isDue (
   wallMs: number
 ): boolean {
   const maxTimestamp = active.maxTimestamp!
-  // Elections write control batches even to idle partitions. If retention would keep them, they must not create a new
-  // segment every week.
+  // Elections write control batches even to idle partitions. A segment that holds only those is not rolled unless
+  // retention could remove it. Otherwise an idle partition would gain a segment every week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
   const newestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
   return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
@@ -105,7 +105,7 @@ export function isDue (
 
 export interface RetentionMoment {
   readonly wallMs: number
-  /** The bytes in these segments that clients cannot read. They do not count towards `retentionBytes`. */
+  /** The number of bytes in the segments that clients cannot read. They do not count towards `retentionBytes`. */
   readonly hiddenBytes: number
   readonly limit: Offset
 }
@@ -186,7 +186,8 @@ export class Retention {
     const count = Math.min(expired.count, this.#closed.length)
     if (count === 0) return undefined
     const { base } = segments[count]!
-    // Do not report segments again that an earlier check expired and whose new log start is not durable yet.
+    // Do not report the same segments twice. An earlier check may have expired them, and they stay in the log until the
+    // new log start is durable.
     if (base > startOffset) {
       const bytes = segments.slice(0, count).reduce((sum, { size }) => sum + size, 0)
       this.#onExpired(

@@ -3,7 +3,10 @@ import { segmentSpanMax } from './offset-index.ts'
 import type { Input, Round } from './round.ts'
 import type { Segment } from './segment.ts'
 
-/** The most inputs of one copy. It bounds the time for which a swap delays the log's other work on its files. */
+/**
+ * The limit on segments that are merged into one. It bounds the time for which replacing them delays the log's other
+ * work on its files.
+ */
 const inputsMax = 100
 
 /** Returns the segments that overlap `[from, to)`. They must be closed. */
@@ -20,10 +23,10 @@ export function inputsIn (segments: readonly Segment[], from: number, to: number
 }
 
 /**
- * Returns how many of the inputs, from the first on, go into one copy. A segment with an `.aborted` file is copied
- * alone, so that the file stays valid.
+ * Returns how many of the leading segments in `inputs` are merged into one copy. A segment with an `.aborted` file is
+ * copied alone, so that the file stays valid.
  *
- * @param canJoin  whether the input at this index may join its successor
+ * @param canJoin  whether the segment at this index may be merged with its successor
  */
 export function mergedCount (inputs: readonly Input[], bytesMax: number, canJoin: (index: number) => boolean): number {
   const first = inputs[0]!

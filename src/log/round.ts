@@ -4,27 +4,36 @@ import type { Cleaned } from './cleaned-file.ts'
 import type { LogDamage } from './recovery.ts'
 import type { Output } from './segment-swap.ts'
 
-/** What the log's owner requests. The log keeps the object until the round ends, so it must not change. */
+/** The parameters of a compaction round. The log keeps the object until the round ends, so it must not change. */
 export interface Round {
-  /** The committed offset below which keys are mapped. */
+  /** The round compacts the records below this committed offset. */
   readonly cleanTo: Offset
   /**
-   * Only segments that lie wholly below this offset are read or rewritten. All transactions below it must be decided
-   * and filed. The log lowers it to its closed segments, its high watermark and `keptFrom`.
+   * Only segments that lie wholly below this offset are read or rewritten. All transactions below it must have ended,
+   * and the aborted ones must be in `.aborted` files. The log caps it at the end of its closed segments, its high
+   * watermark and `keptFrom`.
    */
   readonly limit: number
   /**
-   * Tombstones, markers and compaction entries below this offset are removed. The log lowers it to `cleanEnd`, and for
-   * markers to its oldest snapshot.
+   * Tombstones and transaction markers below this offset are removed. The log caps it at the end of the part that
+   * earlier rounds compacted, and for markers also at the offset of its oldest snapshot.
    */
   readonly purgeBelow: number
   /** The (base, end) pairs of the offset ranges whose aborted transactions are in `.aborted` files. */
   readonly filed: readonly number[]
-  /** For each remembered producer, the last offsets of the batches and markers that must stay in the log. */
+  /**
+   * For each producer that the partition still tracks, the last offsets of the batches and markers that are needed to
+   * rebuild its state. Compaction keeps each of these, or a placeholder with its sequence numbers.
+   */
   readonly producers: ReadonlyMap<number, readonly number[]>
-  /** Whether retention applies too. Segments with records then do not join younger ones, or they would never expire. */
+  /**
+   * Whether retention also deletes from this log. If so, a segment with records is not merged with newer ones, because
+   * its records might then never expire.
+   */
   readonly expires: boolean
-  /** The free space that the round must leave on the disk, if that is more than the cleaner's own minimum. */
+  /**
+   * The number of bytes that the round must leave free on the disk. The cleaner's own minimum applies if it is higher.
+   */
   readonly freeBytesMin: number
 }
 
@@ -34,22 +43,25 @@ export type RoundOutcome =
     /** Whether the key map filled up, so that another round must follow. */
     readonly isPartial: boolean
     readonly keys: number
-    /** The total size of the segments that the round read, before and after it. */
+    /** The total size of the segments that the round processed, before and after compaction. */
     readonly bytesBefore: number
     readonly bytesAfter: number
-    /** The first batch whose records cannot be read. No tombstone after it is purged. */
+    /** The offset of the first batch whose records cannot be read, if any. No tombstone after it is removed. */
     readonly unreadable: Offset | undefined
     readonly tookMs: number
   } |
   /** The owner stopped the round, or the log was reset. */
   { readonly state: 'stopped' } |
-  /** The disk lacks space for a copy. Further rounds end so at once, until more is free or `cleanTo` rises. */
+  /**
+   * The disk lacks space for a copy. Further rounds end immediately with this state, until the free space or `cleanTo`
+   * grows.
+   */
   { readonly state: 'full' } |
-  /** No further round starts while the damaged segment is in the log. */
+  /** A segment is damaged. No further round starts while it is in the log. */
   { readonly state: 'damaged', readonly damage: LogDamage } |
   { readonly state: 'failed', readonly error: unknown }
 
-/** The segment that a swap has put into the log. */
+/** A compacted segment that has replaced one or more segments of the log. */
 export interface Swapped {
   readonly base: Offset
   readonly end: Offset
@@ -65,7 +77,10 @@ export interface Input {
   readonly hasAborted: boolean
 }
 
-/** The first step of a round, which maps the keys in `[from, to)` and fixes the rules for all copies. */
+/**
+ * The request for the first step of a compaction round, which maps each key in `[from, to)` to its newest offset. The
+ * other fields apply to all segment copies of the round.
+ */
 export interface MapRequest extends Pick<Round, 'producers' | 'purgeBelow' | 'freeBytesMin'> {
   readonly directory: string
   /** The segments that overlap `[from, to)`. */
@@ -84,7 +99,7 @@ export interface Mapped {
   readonly keys: number
 }
 
-/** What the copies of a round have left for later rounds so far. */
+/** The tombstones, markers and unreadable batch that a round has found so far and left for later rounds. */
 export interface Left extends Pick<Cleaned, 'purgeFrom' | 'tombstones'> {
   readonly unreadable: Offset | undefined
 }
@@ -95,10 +110,13 @@ export interface Copied extends Left {
   readonly output: Output | undefined
 }
 
-/** The expected ways in which a step can end early. They are values, because they cross threads. */
+/**
+ * The expected ways in which a compaction step can end early. They are plain data and not exceptions, because they are
+ * sent between threads.
+ */
 export type Interrupted = Extract<RoundOutcome, { state: 'stopped' | 'full' | 'damaged' }>
 
-/** Carries an {@link Interrupted} from the depth of a step to its end. */
+/** Is thrown inside a compaction step to end it early. The step catches it and returns its `outcome`. */
 export class Interruption extends Error {
   readonly outcome: Interrupted
 
@@ -108,10 +126,12 @@ export class Interruption extends Error {
   }
 }
 
-/** One byte of shared memory. A step ends soon after it is set to 1. */
+/**
+ * One byte of shared memory. Setting it to 1 makes the running compaction step end soon, on whichever thread it runs.
+ */
 export type StopFlag = Uint8Array
 
-/** Runs the steps of one round, one at a time and on any thread. It holds the key map in between. */
+/** Runs the steps of one compaction round, one at a time and on any thread. It keeps the key map between the steps. */
 export interface CleanerTurn {
   /** @throws if I/O fails */
   map(request: MapRequest): Promise<Mapped | Interrupted>
@@ -121,5 +141,8 @@ export interface CleanerTurn {
   end(): Promise<void>
 }
 
-/** Resolves when the round may run, or with undefined soon after `stop` is set. */
+/**
+ * Waits until a compaction round may run, and returns the object that runs its steps. Returns undefined soon after
+ * `stop` is set.
+ */
 export type Cleaner = (stop: StopFlag) => Promise<CleanerTurn | undefined>

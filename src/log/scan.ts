@@ -39,7 +39,8 @@ export interface ScanRequest {
   readonly stopPosition?: number
   readonly indexIntervalBytes: number
   /**
-   * A valid batch at least this many bytes after a fault proves that the invalid bytes were once completely written.
+   * A valid batch at least this many bytes after invalid data proves that the data was once completely written, and so
+   * is damage and not a torn tail.
    */
   readonly proofDistance: number
   /**
@@ -68,7 +69,7 @@ export interface ScanResult {
   readonly maxTimestampOffset: Offset
 }
 
-/** What a segment needs to index the batches of a file. */
+/** The fields of a scan result from which a segment builds its indexes. */
 export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'>
 
 /** Runs a scan. By default it runs on the calling thread, in pieces between other work. */

@@ -11,19 +11,24 @@ import { type Segment, segmentPath } from './segment.ts'
 const stepBytes = 8 << 20
 
 export class Scrubber {
-  /** The segment, position and offset of the next batch to check. Earlier segments have been checked in this round. */
+  /** The segment, position and offset of the next batch to check. Earlier segments have been checked in this pass. */
   #base = -1 as Offset
   #position = 0
   #offset = 0 as Offset
-  /** The segment of the last request. Compaction puts another one with the same base in its place. */
+  /**
+   * The segment of the last scan request. The base offset alone does not identify it, because compaction may replace it
+   * by another segment with the same base.
+   */
   #segment: Segment | undefined
 
-  /** Whether the segment of the last request has been replaced, so that its scan says nothing. */
+  /** Whether compaction has replaced the segment of the last scan request, so that the result must be ignored. */
   get isStale (): boolean {
     return this.#segment?.isReplaced === true
   }
 
-  /** Returns the next range to scan, or undefined at the end of a round. The following call starts a new round. */
+  /**
+   * Returns the next range to scan, or undefined once all closed segments are checked. The following call starts over.
+   */
   next (log: Log): ScanRequest | undefined {
     const closed = log.segments.slice(0, -1)
     const segment = closed.find(one => one.base >= this.#base)

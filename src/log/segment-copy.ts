@@ -1,9 +1,9 @@
 /**
- * Writes the file `<base>.log.new` that is to replace one or more segments, and builds its indexes. Runs of removed
- * batches become gaps.
+ * Writes the compacted file `<base>.log.new` that is to replace one or more segments, and builds its indexes. Adjacent
+ * removed batches of one term become one gap batch, a placeholder for their offsets.
  *
- * Most old segments do not change in a round. Nothing is therefore written before the first change, and the unchanged
- * part is then copied from the first input.
+ * Most old segments do not change in a compaction round. Nothing is therefore written before the first change, and the
+ * unchanged part is then copied from the first segment.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { syncFile } from '../disk/checked-file.ts'
@@ -17,7 +17,7 @@ import type { Output } from './segment-swap.ts'
 import { copyPath, segmentPath } from './segment.ts'
 
 const writeBytes = 1 << 20
-/** Frequent small syncs keep the group commits of other logs from waiting behind a large one. */
+/** The copy is synced after this many bytes, so that the syncs of other logs do not wait behind one large sync. */
 const syncBytes = 8 << 20
 
 export class SegmentCopy {
@@ -26,13 +26,15 @@ export class SegmentCopy {
   readonly #inputs: readonly Input[]
   readonly #pace: Pace
   #file: DiskFile | undefined
-  /** The size of the start that equals the first input; undefined while nothing has changed. */
+  /**
+   * The number of leading bytes that the copy shares with the first input segment; undefined while nothing has changed.
+   */
   #sameBytes: number | undefined
   #buffer = new Uint8Array(0)
   #buffered = 0
   #written = 0
   #synced = 0
-  /** The run of removed batches that the next gap will replace. */
+  /** The adjacent removed batches so far, which will be written as one gap batch. */
   #gap: { -readonly [Field in keyof Gap]: Gap[Field] } | undefined
   #size = 0
   readonly #index: number[] = []
@@ -60,7 +62,10 @@ export class SegmentCopy {
     this.#append(batch)
   }
 
-  /** Adds the batch's offsets to a gap. The batch may be a gap itself. */
+  /**
+   * Omits the batch from the copy, and adds its offsets to the gap batch that takes its place. The batch may itself be
+   * a gap from an earlier round.
+   */
   remove (batch: Uint8Array, forgottenMax: number): void {
     const term = leaderEpochOf(batch, 0)
     if (this.#gap?.term !== term) this.#endGap()

@@ -110,7 +110,7 @@ export async function loadIndexes (disk: Disk, directory: string, segment: Segme
   segment.size = size
 }
 
-/** Loads what is not known yet of a closed segment's largest timestamp and the time of its last write. */
+/** Loads a closed segment's largest timestamp and the time of its last write, unless they are already known. */
 export async function loadTimes (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const { base, version } = segment
   if (segment.maxTimestamp === undefined) await loadMaxTimestamp(disk, directory, segment)
@@ -179,8 +179,8 @@ export async function cutIndexes (disk: Disk, directory: string, segment: Segmen
 }
 
 /**
- * Copies a segment's first `size` bytes into a new, synced file next to it, which leaves behind the pages that a failed
- * sync touched. The caller renames the copy.
+ * Copies a segment's first `size` bytes into a new, synced file next to it. Unlike the original, the copy has no pages
+ * that a failed sync may have marked clean without writing them. The caller renames the copy.
  */
 export async function copyFile (disk: Disk, from: DiskFile, path: string, size: number): Promise<void> {
   const freshPath = `${path}.new`

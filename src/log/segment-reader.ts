@@ -7,9 +7,10 @@
  *     [ batches below plan.offset | whole batches up to maxBytes and below plan.endOffset | … ]
  *                                 ^ lease.bytes                                          ^
  * ```
- * A client receives no hidden batches, and no aborted ones if it reads only committed messages. The batches after an
- * omitted one are moved down in the buffer. If nothing else remains, the client gets a filler, which it skips. A client
- * that received nothing, or an empty batch, would fetch the same offset again.
+ * A client receives no hidden batches (control batches that only brokers read), and no aborted ones if it reads only
+ * committed messages. The batches after an omitted one are moved down in the buffer. If nothing remains, the client
+ * gets a placeholder batch (a filler) that moves it past those offsets. A client that received nothing, or an empty
+ * batch, would fetch the same offset again.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Offset } from '../base/domain/ids.ts'
@@ -31,15 +32,18 @@ const hintsPerFile = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
 const piecesInFlight = 4
 /**
- * The length of a slice, in which the thread reads small pieces itself. A slice served by the page cache completes at
- * least `sliceReadsMin` reads.
+ * The time for which the thread reads small pieces synchronously before it yields (a slice). If the page cache serves
+ * them, a slice completes at least `sliceReadsMin` reads.
  */
 const sliceMs = 3
-/** After a slice that took this long, the thread leaves all reads to libuv's pool for a while; see {@link ReadPace}. */
+/**
+ * If one slice of synchronous reads takes longer than this, the thread leaves all reads to libuv's pool for a while;
+ * see {@link ReadPace}.
+ */
 const stallMs = 100
 const sliceReadsMin = 32
 
-/** The limit on aborted ranges in one read. The read ends where a further range begins. */
+/** The limit on aborted transactions that one read filters out. The read ends where the next one begins. */
 const abortedMax = 1000
 
 /** A byte range of a file. */
@@ -113,7 +117,10 @@ export class SegmentReader {
     )
   }
 
-  /** Reports the error of a read, unless it means only that the plan was stale. */
+  /**
+   * Completes a failed read. If the error means only that the file was replaced or removed after the read was planned,
+   * the callback gets `stalePosition` instead of the error.
+   */
   failed (error: Error, path: string, plan: ReadPlan, done: ReadDone): void {
     if (this.#stale.explain(error, path, plan)) done(undefined, undefined, stalePosition)
     else done(error, undefined, 0)
@@ -134,9 +141,10 @@ export class SegmentReader {
   }
 
   /**
-   * Reads cached pieces on this thread in slices of a few milliseconds, and yields between slices by making one read in
-   * libuv's pool. Uncached pieces are read only in the pool. The number of reads per slice tells the two cases apart.
-   * The duration of a single read says little, because the thread may have been descheduled.
+   * Reads the pieces synchronously in slices of a few milliseconds, and yields between slices by making one read in
+   * libuv's pool. If a slice completes few reads, the file is taken to be outside the page cache, and the remaining
+   * pieces are read in the pool. The duration of a single read could not show this, because the thread may have been
+   * descheduled.
    */
   #readPieces (open: OpenFile, pieces: readonly Piece[], into: Uint8Array, done: (bytes: Uint8Array) => void): void {
     let next = 0
@@ -217,7 +225,8 @@ export class SegmentReader {
   async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
     const present = this.#opening.get(key)
     if (present !== undefined) {
-      // The failure of another plan, which may be stale, says nothing about this one.
+      // Ignore a failure of the other read's open. Its plan may name a replaced file, while this plan names the new
+      // one.
       const open = await present.catch(() => undefined)
       if (open !== undefined && canServe(open, plan)) return this.#use(open)
       return this.#open(directory, key, plan)
@@ -283,7 +292,10 @@ export class SegmentReader {
     return open
   }
 
-  /** The files beside a segment are opened by path, so they belong to the open file only if it still has its path. */
+  /**
+   * Awaits the content of a segment's index or `.aborted` file, and throws if the segment was replaced meanwhile. Those
+   * files are opened by path, so they could belong to the replacement instead of the open file.
+   */
   async #loadFor<Content> ({ key, fileId }: OpenFile, loading: Promise<Content>): Promise<Content> {
     const content = await loading
     if ((await this.#disk.stat(key))?.id !== fileId) throw replacedError(key)

@@ -20,15 +20,19 @@ import type { AbortedRanges } from './aborted-ranges.ts'
 import { replacedError } from './stale-plans.ts'
 
 /**
- * The bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted batch.
+ * The number of bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted
+ * batch.
  */
 export const slackBytes = 16384
 /**
- * The most that the thread reads itself at a time; larger reads go to libuv's pool. Most clients request 1 MiB per
- * partition, and a few headers of hidden batches may follow.
+ * The size limit of a synchronous read; larger reads go to libuv's pool. It covers the 1 MiB per partition that most
+ * clients request, plus a few small reads to skip batches that clients must not see.
  */
 const hereBytesMax = (1 << 20) + 5 * slackBytes
-/** A read that has skipped this many bytes of hidden batches ends with a filler. */
+/**
+ * A read that has skipped this many bytes without finding a batch for the client gives up. It returns a placeholder
+ * batch that moves the client past the skipped offsets.
+ */
 const hiddenBytesMax = 4 << 20
 
 /**
@@ -86,12 +90,14 @@ export class Reading {
   #position: number
   #buffer: ReadBuffer | undefined
   #wanted = 0
-  /** The bytes read so far that contained only hidden batches. */
+  /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
   #searchedBytes = 0
   #startMs = 0
-  /** The total size of the hidden batches between the wanted offset and the first visible batch. */
+  /**
+   * The total size of the control batches and aborted batches that were skipped before the first batch for the client.
+   */
   #hiddenBytes = 0
-  /** The offset and position after those hidden batches, and the term of the last one. */
+  /** The offset and position after the skipped batches, and the term of the last one. */
   #hiddenEndOffset = 0
   #hiddenEnd = 0
   #hiddenTerm = 0
@@ -176,7 +182,8 @@ export class Reading {
       }
       size = batchBytesOf(bytes, at)
       if (nextOffsetOf(bytes, at) <= offset) continue
-      // File ids recur, so the position may come from an earlier file. Reading on would skip records.
+      // The read started past the wanted offset. File ids can be reused, so the start position may have come from a
+      // file that has since been replaced. Continuing would skip records.
       if (this.#hiddenBytes === 0 && baseOffsetOf(bytes, at) > offset) {
         return this.#finish(replacedError(this.#open.key))
       }
@@ -214,7 +221,7 @@ export class Reading {
     this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
   }
 
-  /** Whether the batch must be omitted, because it is hidden or aborted. */
+  /** Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. */
   #isLeftOut (bytes: Uint8Array, at: number): boolean {
     return this.#plan.visibleOnly &&
       (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))

@@ -20,14 +20,17 @@ export interface Output extends ScannedIndex {
   readonly hasAborted: boolean
 }
 
-/** A swap failed after its rename had begun. Only recovery can tell which files are the log. */
+/**
+ * Replacing segments by their compacted copy failed after the rename had begun. The log must be reopened, because only
+ * recovery can tell which files now belong to it.
+ */
 export class SwapError extends Error {
   override name = 'SwapError'
 }
 
 /**
- * Swaps the inputs for their copy, in the files and in `segments`.
- * @throws SwapError if the log must be reopened. After any other error it still consists of the inputs.
+ * Replaces the segments `inputs` by their compacted copy, on disk and in `segments`.
+ * @throws SwapError if the log must be reopened. After any other error the log still consists of the old segments.
  */
 export async function swapSegments (
   disk: Disk,
@@ -62,7 +65,8 @@ export async function swapSegments (
 }
 
 /**
- * Removes the inputs that an interrupted swap left behind, and returns the bases of the remaining segments.
+ * Removes the segments that a compacted copy has replaced but that a crash left on disk. Returns the base offsets of
+ * the remaining segments.
  * @param names  the files in the log's folder
  */
 export async function finishSwaps (

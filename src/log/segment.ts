@@ -32,7 +32,10 @@ export function offsetOfName (name: string, ending: string): Offset | undefined 
   return Number.isSafeInteger(offset) ? offset as Offset : undefined
 }
 
-/** One counter for all segments of the thread, so that a reopened segment gets a new version. */
+/**
+ * The last value of {@link Segment.version} on this thread. All segments share the counter, so that a reopened segment
+ * gets a new version.
+ */
 let newestVersion = 0
 
 export class Segment {
@@ -76,7 +79,10 @@ export class Segment {
   file: DiskFile | undefined
   /** The {@link FileStat.id} of the log file; 0 until it is created. */
   fileId = 0
-  /** Set just before compaction replaces the file. The log then holds another object for these offsets. */
+  /**
+   * Whether compaction has replaced this segment's file, or is about to. The log then gets a new `Segment` for these
+   * offsets.
+   */
   isReplaced = false
   /** The position of the last index entry. */
   #indexedPosition = 0

@@ -9,7 +9,10 @@ import type { ReadPlan } from './read-plan.ts'
 
 /** The position that a read reports if its plan was stale. It then has neither an error nor batches. */
 export const stalePosition = -1
-/** Plans for a file may be in flight for this long after the file was replaced. */
+/**
+ * For this long after the first miss, a missing or replaced file is blamed on an outdated read plan. After that it
+ * counts as an error.
+ */
 const staleMsMax = 5000
 const filesMax = 1000
 
@@ -18,7 +21,7 @@ export const replacedError = (path: string): Error =>
 
 export class StalePlans {
   readonly #clock: Clock
-  /** The time of the first miss of each version of a file, oldest first. */
+  /** For each version of a file, the time at which a read first found it missing or replaced, oldest first. */
   readonly #missedMs = new Map<string, number>()
 
   constructor (clock: Clock) {

@@ -24,7 +24,7 @@ import { walkBatches } from './scan.ts'
 import { offsetOfName, type Segment, segmentPath } from './segment.ts'
 import { TimeIndex } from './time-index.ts'
 
-/** The limit on searches for one request while compaction keeps replacing segments. */
+/** The limit on attempts of one search. A search is repeated if compaction replaces a segment while it runs. */
 const attemptsMax = 5
 
 interface SegmentView {
@@ -131,7 +131,7 @@ async function areCurrent (disk: Disk, directory: string, views: readonly Segmen
   return true
 }
 
-/** Returns views of the files that now hold the offsets of `views`. */
+/** Lists the folder again, and describes the segment files that now hold the offsets of `views`. */
 async function currentViews (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<SegmentView[]> {
   const planned = new Map(views.map(view => [view.base, view]))
   const current: SegmentView[] = []
@@ -194,7 +194,10 @@ async function findMaxTimestamp (
   return undefined
 }
 
-/** A segment has no time index while it is being swapped, so its batches are read instead. */
+/**
+ * Returns a segment's largest timestamp from its time index. While compaction is replacing the segment it has no time
+ * index, so its batches are read instead.
+ */
 async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentView): Promise<number> {
   const times = await loadTimes(disk, plan.directory, view)
   return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
@@ -269,7 +272,8 @@ function findRecord (
   try {
     for (const record of readRecords(payload, recordCountOf(bytes, at))) {
       const ownTimestamp = baseTimestampOf(bytes, at) + record.timestampDelta
-      // A record without a timestamp counts from its arrival time, which the batch header then holds.
+      // A record without a timestamp takes the batch's largest timestamp, in which the broker has stored the arrival
+      // time.
       const timestamp = ownTimestamp < 0 ? whole.timestamp : ownTimestamp
       const offset = base + record.offsetDelta as Offset
       if (timestamp >= plan.timestamp && offset >= plan.startOffset && offset < plan.endOffset) {

@@ -39,13 +39,14 @@ import { type Configuration, hasQuorum, votersOnly } from './configuration.ts'
 import { isLonger, type LogEnd } from './log-end.ts'
 
 /**
- * The number of windows to wait if all voters are heard. Each lasts two election timeouts, which is enough for every
- * member without a leader to send a pre-vote and receive the responses.
+ * The number of windows that a voter which may have lost entries waits before it votes again, if it hears from all
+ * voters. A window lasts two election timeouts, which is enough for every member without a leader to send a pre-vote
+ * and receive the responses.
  */
 const windowsMax = 5
 /**
- * The number of windows to wait if a voter is absent. By default this is a minute, which is enough for a broker to
- * restart.
+ * The number of windows that a voter which may have lost entries waits before it votes again, if it hears from only a
+ * majority. By default this is a minute, which is enough for an absent broker to restart.
  */
 const quorumWindowsMax = 60
 
@@ -59,7 +60,10 @@ export class Amnesia {
   #ticks = 0
   /** The members that were heard in the current window. */
   readonly #heard = new Set<MemberId>()
-  /** Whether entries may still be missing. Stays true after a timeout, until the voter catches up or hears a leader. */
+  /**
+   * Whether acknowledged entries may still be missing. After amnesia has timed out, this stays true until the voter
+   * catches up or hears a leader.
+   */
   #mayLackEntries: boolean
   /** The ticks left for which this voter does not campaign, in favour of a candidate with a longer log (rule 2). */
   #yieldTicks = 0
@@ -67,7 +71,8 @@ export class Amnesia {
   #candidates = new Map<MemberId, LogEnd>()
   #candidatesBefore = new Map<MemberId, LogEnd>()
   /**
-   * How long a majority has been campaigning (rule 1), in units that reach `quorumWindowsMax` when the wait is over.
+   * The progress of the wait of rule 1, which is over at `quorumWindowsMax`. Each consecutive window in which a
+   * majority campaigns adds 1, or 12 if all members were heard.
    */
   #campaignTime = 0
 
@@ -127,7 +132,10 @@ export class Amnesia {
     if (this.lasts) this.#heard.add(member)
   }
 
-  /** Starts amnesia of the kind `maybe`, or restarts its wait. The kind `surely` stays in force. */
+  /**
+   * Records that the voter may have lost entries, and restarts the wait before it votes again. If it has surely lost
+   * entries, the wait stays infinite.
+   */
   begin (): void {
     this.#mayLackEntries = true
     this.#candidates.clear()
@@ -161,7 +169,10 @@ export class Amnesia {
     if (this.lasts) this.#candidates.set(member, { lastTerm, endOffset })
   }
 
-  /** Whether a candidate with this log end may get the vote despite amnesia (rule 1). */
+  /**
+   * Whether a candidate with this log end may get the vote despite amnesia (rule 1): a majority has campaigned for long
+   * enough, and no recent candidate has a longer log. Always false if the voter has surely lost entries.
+   */
   prefers (end: LogEnd): boolean {
     const beatsCandidate = (other: LogEnd): boolean => isLonger(other, end)
     return this.#windows !== Infinity && this.#campaignTime >= quorumWindowsMax &&

@@ -8,9 +8,12 @@ import { type Configuration, hasQuorum, isVoter, membersOf } from './configurati
 import type { PreVoted, Voted } from './messages.ts'
 import type { Member } from './member.ts'
 
-/** Each election that times out without a live voter's response doubles the next timeout, at most this many times. */
+/**
+ * The limit on doublings of the election timeout. It doubles after each election that times out before all live voters
+ * have responded.
+ */
 const undecidedMax = 3
-/** The largest round that fits into a message. */
+/** The largest pre-vote round number that fits into a message. */
 const roundMax = 65535
 
 export class Candidacy {

@@ -10,7 +10,10 @@ export interface Configuration {
   readonly outgoing: readonly MemberId[]
   /** Members that receive the log but count for no quorum. */
   readonly learners: readonly MemberId[]
-  /** The generation of the target that led to this configuration. Omitted if the target had none. */
+  /**
+   * The version number of the controller's replica assignment that led to this configuration. Omitted if the membership
+   * change was requested without one.
+   */
   readonly generation?: number
 }
 

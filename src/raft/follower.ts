@@ -28,8 +28,8 @@ export class Follower {
   #heard = false
   #established = false
   /**
-   * The first high watermark that the current leader sent during amnesia. It becomes `#recoveredAt` if it proves to be
-   * established; otherwise a later one is tried.
+   * The first high watermark that the current leader sent while this follower had amnesia. It becomes `#recoveredAt` if
+   * the entry just below it has the current term; otherwise the follower tries a later high watermark.
    */
   #mark = none
   /** Amnesia ends when the log is durable up to this offset; {@link none} while the offset is unknown. */
@@ -151,7 +151,7 @@ export class Follower {
     if (Math.min(this.#verified, log.durableEnd) > this.#acknowledged) this.#respond()
   }
 
-  /** Discards the offset at which amnesia would end, because that offset applied to an earlier loss. */
+  /** Discards the offset that the follower had to reach to end its amnesia, because it has lost entries again. */
   forget (): void {
     this.#mark = this.#recoveredAt = none
   }
@@ -199,8 +199,9 @@ export class Follower {
   }
 
   /**
-   * Ends amnesia once the follower holds everything that was committed when it began to listen to this leader. The goal
-   * is the first high watermark received, because under load the newest one is always a little ahead.
+   * Ends amnesia (the voting ban after a possible loss of entries) once the follower holds everything that was
+   * committed when it began to listen to this leader. The goal is the first high watermark received, because under load
+   * the follower would never reach the newest one.
    *
    * That high watermark covers all committed entries only if the leader had already committed in its own term. The
    * follower checks this by the term of the entry just below it. Heartbeats cannot be used, because their high

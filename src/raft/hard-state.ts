@@ -50,8 +50,9 @@ export class HardState {
   }
 
   /**
-   * Sends a message, or holds it until term and vote are durable. Borrowed bytes would not survive the wait, but only a
-   * leader sends those, and a leader's term is already durable.
+   * Sends a message, or holds it until term and vote are durable. A held message must not refer to buffers that are
+   * valid only during this call. Only a leader sends such messages, and its term is already durable, so they are never
+   * held.
    */
   send (message: RaftMessage): void {
     if (!this.#unsaved) return this.#port.send(message)

@@ -1,5 +1,5 @@
 /**
- * Changes the membership of a group on its leader, one committed step at a time:
+ * Moves a group to its desired membership (the *target*). The leader does this one committed step at a time:
  *
  * ```
  *   voters 1 2 3                            target: 1 2 4
@@ -11,9 +11,10 @@
  * configuration in its log. It commits an entry of its own term before its first step; otherwise two leaders could
  * change the same configuration in different ways.
  *
- * The leader ignores a target that is older than the generation in its log. A new leader may not have heard of the
- * newer target, and members that the newer target removed have deleted their logs. For the same reason a newer target
- * is logged even if it names the current voters: it may cancel an older target that a later leader still holds.
+ * Each configuration records the version number (*generation*) of its target, and the leader ignores a target with an
+ * older one. Otherwise a new leader that has not heard of the newer target could bring back removed members, which have
+ * deleted their logs. For the same reason a newer target is logged even if it names the current voters: it may cancel
+ * an older target that a later leader still holds.
  *
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
@@ -25,9 +26,12 @@ import type { Progress } from './progress.ts'
 export interface Target {
   readonly voters: readonly MemberId[]
   readonly learners: readonly MemberId[]
-  /** Numbers the targets of a group. A target without a generation applies only to the current leadership. */
+  /**
+   * The version number of this desired membership, which grows with each change. Without one, the request lapses when
+   * the current leader steps down.
+   */
   readonly generation?: number
-  /** Whether the group has already reached this target, so that its generation need not be logged. */
+  /** Whether the group has already reached this membership, so that its generation need not be written to the log. */
   readonly settled?: boolean
 }
 
@@ -84,7 +88,9 @@ export class Membership {
     }
   }
 
-  /** Returns the configuration that follows `present`; undefined if the target is reached. */
+  /**
+   * Returns the next configuration on the way from `present` to the desired membership; undefined if no step is needed.
+   */
   #next (present: Configuration): Configuration | undefined {
     const { voters, learners } = present
     if (isJoint(present)) return from(present, { voters, outgoing: [], learners })
@@ -101,8 +107,8 @@ export class Membership {
   }
 
   /**
-   * Whether every new voter in `next` can be promoted. It must be caught up, or the group could not commit until it is.
-   * It must also have no amnesia and hold the configuration that added it on disk, or it would not vote.
+   * Whether every new voter in `next` can be promoted. A new voter must be caught up, or commits could stall until it
+   * is. It must also be able to vote, so it must have no amnesia and must have on disk the configuration that added it.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
@@ -114,12 +120,15 @@ export class Membership {
   }
 }
 
-/** Returns `configuration` with the generation of the first argument, a target or an earlier step. */
+/** Returns `configuration` with the generation of the first argument, if that has one. */
 function from ({ generation }: { readonly generation?: number }, configuration: Configuration): Configuration {
   return generation === undefined ? configuration : { ...configuration, generation }
 }
 
-/** Whether the log records this target's generation, or need not record it. A group is created with generation 0. */
+/**
+ * Whether the desired membership's generation needs no new log entry: `present` already has that generation or a newer
+ * one, or the membership is marked as reached. A group is created with generation 0.
+ */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)
 }

@@ -41,11 +41,14 @@ export interface Voted extends Between {
   readonly granted: boolean
 }
 
-/** Identifies a version of the part of a compacted log from which tombstones may have been purged. */
+/**
+ * Identifies one version of the old part of a compacted log, in which tombstones may have been removed. A follower must
+ * copy that whole part from one version, or it could get a value and miss the tombstone that deletes it.
+ */
 export interface Edition {
-  /** The exclusive end of that part; above 0. */
+  /** The offset below which tombstones may have been removed; above 0. */
   readonly purgeTo: Offset
-  /** Batches from logs with the same id fit together. */
+  /** A follower may combine batches from different leaders' logs only if they have the same id. */
   readonly id: number
 }
 
@@ -66,7 +69,9 @@ export interface AppendEntries extends Between {
   readonly highWatermark: Offset
   /** Consecutive whole batches, stamped with offset and term. The bytes are valid only while the message is handled. */
   readonly batches: readonly Uint8Array[]
-  /** Set only if the batches begin in the purged part of a compacted log. */
+  /**
+   * The version of the leader's compacted log. Set only if the batches begin where tombstones may have been removed.
+   */
   readonly edition?: Edition
 }
 
@@ -89,8 +94,8 @@ export interface EntriesAppended extends Between {
    */
   readonly hintTerm: Term
   /**
-   * Whether the follower has amnesia, or would have it again after a restart, so that the leader cannot count on its
-   * vote. Always false in a rejection.
+   * Whether the follower may have lost acknowledged entries and so does not vote, either now or after its next restart.
+   * Always false in a rejection.
    */
   readonly amnesia: boolean
 }
@@ -104,7 +109,9 @@ export interface Heartbeat extends Between {
   readonly sentEnd: Offset
   /** The newest ReadIndex round, which a majority must confirm; 0 if there is none. */
   readonly readRound: number
-  /** Whether the follower may go to sleep, because nothing is in flight. */
+  /**
+   * Whether the follower may stop its election timer, because the group is idle and the leader stops its heartbeats.
+   */
   readonly quiesce: boolean
 }
 
@@ -116,8 +123,8 @@ export interface HeartbeatResponse extends Between {
 }
 
 /**
- * Tells a follower whose log ends before the leader's starts to reset its log to `offset`, with the leader's state for
- * the entries before it. The response is {@link EntriesAppended} for that offset.
+ * Tells a follower whose log ends before the leader's log starts to discard its log and continue at `offset`, like
+ * Raft's InstallSnapshot. The response is {@link EntriesAppended} for that offset.
  */
 export interface ResetLog extends Between {
   readonly kind: 'reset-log'
@@ -125,7 +132,7 @@ export interface ResetLog extends Between {
   /** The term of the entry before `offset`. */
   readonly previousTerm: Term
   readonly highWatermark: Offset
-  /** The state that the replica's owner derived from the log below `offset`, in the owner's encoding. */
+  /** The snapshot of the state that results from the log below `offset`. Raft does not interpret these bytes. */
   readonly state: Uint8Array
 }
 

@@ -28,7 +28,8 @@ export interface RaftOptions {
   readonly port: RaftPort
   readonly configurations: Configurations
   /**
-   * The last durable term, but at least the log's last term, because entries may become durable before their term does.
+   * The last saved term, or the term of the log's last entry if that is higher. Entries may reach the disk before their
+   * term is saved.
    */
   readonly term: Term
   readonly vote: MemberId

@@ -10,7 +10,7 @@ export interface Entries {
   readonly endOffset: Offset
 }
 
-/** The in-memory view of the log. Appended entries appear at once, durable or not. */
+/** The in-memory view of the log. An appended entry is visible immediately, before it is durable. */
 export interface RaftLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
@@ -50,22 +50,31 @@ export interface RaftPort {
   /** Sends a message, which may be lost. Its bytes are valid only within the call. */
   send(message: RaftMessage): void
   /**
-   * Makes term and vote durable, then calls {@link Raft.persisted}. A later call may arrive first, and supersedes this
-   * one.
+   * Makes term and vote durable, then calls {@link Raft.persisted}. Raft may call this again before the save completes,
+   * and the newer values then supersede these.
    */
   persist(term: Term, vote: MemberId): void
-  /** Returns the edition of this leader's batches from `offset` on; undefined if they need none. */
+  /**
+   * Returns the version of the compacted log that the leader's batches from `offset` on belong to; undefined if no
+   * tombstones can have been removed there.
+   */
   edition(offset: Offset): Edition | undefined
-  /** Whether batches of this edition may extend the log. If not, the follower drops them as if they had been lost. */
+  /**
+   * Whether the follower may append batches from this version of a compacted log. If not, it drops them as if they had
+   * been lost.
+   */
   accepts(edition: Edition | undefined): boolean
-  /** Appends the part of the batches from `from` on, which is the log end. Only a gap can straddle that offset. */
+  /**
+   * Appends the part of the batches at and after `from`, which is the log end. Only a gap batch, which stands for
+   * offsets that compaction removed, can straddle `from`.
+   */
   append(batches: readonly Uint8Array[], from: Offset): void
   /** Appends one of Raft's own control batches in the current term, and returns its offset. */
   appendLeaderChange(): Offset
   appendConfiguration(configuration: Configuration): Offset
   /**
    * Reports that the leader's log conflicts at `offset` with an entry that this member holds as committed.
-   * @throws if that should be impossible, because the group never loses acknowledged entries
+   * @throws if the group syncs every write, in which case such a conflict is a bug
    */
   stray(offset: Offset): void
   /** Truncates the log at `end`. The log is not writable until the truncation completes. */
@@ -86,7 +95,8 @@ export interface RaftPort {
   /** Replaces the log with an empty one that starts at `offset`. The log is not writable until the reset completes. */
   reset(offset: Offset, previousTerm: Term, state: Uint8Array): void
   /**
-   * Whether amnesia is still recorded on disk. If so, the member would restart with amnesia even if it has caught up.
+   * Whether a marker file still says that this member may have lost entries. If so, it would not vote after a restart,
+   * even if it has caught up by now.
    */
   isAmnesiaNoted(): boolean
   /** Returns a uniformly distributed number in [0, 1). */

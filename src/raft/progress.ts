@@ -39,7 +39,10 @@ export class Progress {
   behindTicks = 0
   /** Whether the follower has been caught up at least once in this term. */
   wasCaughtUp = false
-  /** Whether the follower's last acknowledgement reported no amnesia, so that the leader can count on its vote. */
+  /**
+   * Whether the follower's last acknowledgement said that it has no lost entries to recover, so that it is able to
+   * vote.
+   */
   whole = false
   /** The newest ReadIndex round that the follower has confirmed. */
   readRound = 0

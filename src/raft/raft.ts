@@ -54,14 +54,14 @@ export class Raft implements Member {
   /** The exclusive end of the committed entries. */
   highWatermark: Offset
   /**
-   * The members that the controller intends for the group. A member contacts them if it has amnesia or if its own
-   * configuration does not list it.
+   * The members that the controller has assigned to the group. A member without a leader sends them pre-votes if it may
+   * have lost entries or if its own configuration does not list it.
    */
   intendedMembers: readonly MemberId[]
   /**
-   * The other voter, if the group is certain to have exactly two; otherwise 0. Two voters commit only entries that are
-   * on both disks, so a voter that has surely lost its log may vote for the other one. It votes for no third replica,
-   * because a former member may lack committed entries.
+   * The other voter, if the group is certain to have exactly two; otherwise 0. Two voters commit only entries that both
+   * hold, so a voter that has surely lost entries may still vote for the other one. It may not vote for any third
+   * replica, because that could be a former member which lacks committed entries.
    */
   otherOfTwo: MemberId = noMember
   /** Whether the group is asleep: it is idle and needs no ticks until something happens. See docs/internals/raft.md. */
@@ -75,8 +75,8 @@ export class Raft implements Member {
   #timeout = 0
   readonly #candidacy = new Candidacy(this)
   /**
-   * The members that the peer links report as down. A message from one does not clear this, as it may predate the
-   * report.
+   * The members that the broker's connections report as down. A Raft message from such a member does not remove it from
+   * this set, because the message may be older than the report.
    */
   readonly #down = new Set<MemberId>()
   /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
@@ -168,8 +168,8 @@ export class Raft implements Member {
     if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
     if (message.term < this.term) return this.#rejectOldTerm(message)
-    // Only its leader or a newer term may wake a sleeping follower. Woken by a late vote, it would wait for heartbeats
-    // that the sleeping leader does not send.
+    // Any message wakes a sleeping leader, but only its leader or a newer term may wake a sleeping follower. A follower
+    // woken by a late vote would expect heartbeats that the sleeping leader does not send, and start an election.
     if (this.#leading !== undefined) this.wake()
     const tentative = message.kind === 'pre-voted' && message.granted
     if (message.term > this.term && !tentative) {
@@ -309,13 +309,19 @@ export class Raft implements Member {
     this.configurations.commit(end)
   }
 
-  /** Starts amnesia of the kind `maybe`, because the log has lost acknowledged entries. */
+  /**
+   * Stops this member from voting and campaigning until it catches up or a timeout passes, because its log has lost
+   * acknowledged entries; see {@link Amnesia}.
+   */
   forget (): void {
     this.#amnesia.begin()
     this.#follower.forget()
   }
 
-  /** Ends amnesia, because this voter holds everything that was committed when it began to listen to the leader. */
+  /**
+   * Lets this voter vote and campaign again after a possible loss of entries. It now holds everything that was
+   * committed when it began to listen to the leader.
+   */
   caughtUp (): void {
     this.#amnesia.end()
   }
@@ -351,9 +357,9 @@ export class Raft implements Member {
   /**
    * Whether this member may vote for the candidate at all, before their logs are compared.
    *
-   * A replica whose own log does not list it as a member never votes. It may have been a member before and deleted that
-   * log. A candidate that missed the removal would count its vote, although it has forgotten what it acknowledged. Once
-   * its log lists it again, it also holds those entries again.
+   * A replica whose own log does not list it as a member does not vote, except for {@link otherOfTwo}. It may have been
+   * removed earlier and deleted its log. A candidate that missed the removal would count its vote, although the replica
+   * no longer has the entries that it acknowledged. Once its log lists it again, it also holds those entries again.
    *
    * A member whose removal is not known to be committed does vote, because its vote may still be needed.
    */
@@ -408,7 +414,8 @@ export class Raft implements Member {
     const known = membersOf(this.configurations.current)
     const members = known.includes(this.self) ? known : this.intendedMembers
     if (!members.includes(this.self)) return
-    // The amnesia timeout needs to hear from every possible voter, including those that do not know this member.
+    // A member that may have lost entries waits less long to vote again if it hears from every possible voter. So it
+    // also polls the members that the controller has assigned, which may not know it.
     for (const to of this.amnesia ? new Set([...members, ...this.intendedMembers]) : members) {
       if (to !== this.self) {
         this.send({
@@ -429,7 +436,8 @@ export class Raft implements Member {
   }
 
   #respondToPreVote (message: PreVote): void {
-    // A pre-vote with an empty log comes from a member that may not lead, so the sender does not count as a candidate.
+    // Members that may not lead poll with pre-votes that claim an empty log. Such a sender does not count as a
+    // candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
     // The sender is awake while this leader may be asleep. The next heartbeat stops the sender's campaign.
     if (this.#leading?.progress.has(message.from) === true) this.wake()
@@ -539,8 +547,8 @@ export class Raft implements Member {
   }
 
   #heartbeat (message: Heartbeat): void {
-    // The peer links report a leader as down only once. If that report overtook this heartbeat, nothing would wake the
-    // follower again.
+    // The follower does not go to sleep if its leader is reported as down. That report comes only once, so if it
+    // overtook this heartbeat, nothing would wake the follower again.
     const heartbeat = message.quiesce && this.isDown(message.from) ? { ...message, quiesce: false } : message
     if (!this.#follower.heartbeat(heartbeat)) this.wake()
     else this.sleep()

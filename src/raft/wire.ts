@@ -37,19 +37,23 @@ const Code = {
   'reset-log': 9,
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
-/** An `append-entries` with an edition. Only compacted logs send it, so brokers below feature level 9 never see it. */
+/**
+ * The code of an `append-entries` that has an `edition` field. Only compacted logs send it, so brokers below feature
+ * level 9 never see it.
+ */
 const editionCode = 11
 
 const codeOf = (message: RaftMessage): number =>
   message.kind === 'append-entries' && message.edition !== undefined ? editionCode : Code[message.kind]
 
 const headerBytes = 16
-/** Indexed by code: the size of a message without its pieces or state, and its largest valid flag. */
+/** Two tables by message code: the size of a message without its batches or snapshot, and its largest valid flag. */
 const fixedBytes = [0, 28, 16, 28, 16, 52, 36, 40, 40, 36, 16, 68]
 const flagMax = [0, 0, 1, 1, 1, 0, 2, 1, 0, 0, 0, 0]
 
 /**
- * The limit on pieces in one `append-entries`. A leader sends a few MiB at a time, and a batch takes at least 61 bytes.
+ * The limit on byte arrays in the `batches` of one `append-entries`. A leader stays far below it, because it sends a
+ * few MiB at a time and a batch takes at least 61 bytes.
  */
 const piecesMax = 1 << 20
 

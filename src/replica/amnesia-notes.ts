@@ -16,7 +16,7 @@ const endings = { surely: 'lost', maybe: 'unsure' } as const
 /** The result of {@link AmnesiaNotes.begun}. */
 export interface AmnesiaBegun extends Message {
   readonly kind: 'amnesia-begun'
-  /** False if the note could not be written. */
+  /** False if the marker file could not be written. */
   readonly noted: boolean
 }
 
@@ -29,7 +29,7 @@ export interface LogDiverged extends Message {
 /** The result of {@link AmnesiaNotes.over}. */
 export interface AmnesiaOver extends Message {
   readonly kind: 'amnesia-over'
-  /** False if the removal failed, so that the note may still exist. */
+  /** False if the removal failed, so that a marker file may still exist. */
   readonly noted: boolean
 }
 
@@ -37,7 +37,7 @@ export class AmnesiaNotes {
   readonly #disk: Disk
   readonly #directory: string
   readonly #onError: (error: unknown) => void
-  /** Serializes the changes, so that the write of a note cannot finish after its removal. */
+  /** Serializes the file operations, so that the write of a marker file cannot finish after its removal. */
   #last: Promise<void> = Promise.resolve()
 
   /**
@@ -57,7 +57,7 @@ export class AmnesiaNotes {
     return undefined
   }
 
-  /** Writes a note, which is durable when the promise resolves. */
+  /** Writes the marker file which says that entries are, or may be, lost. It is durable when the promise resolves. */
   async write (note: AmnesiaNote): Promise<void> {
     await this.#create(this.#path(note))
   }
@@ -68,9 +68,11 @@ export class AmnesiaNotes {
     await this.#disk.syncFolder(dirname(this.#directory))
   }
 
-  /** Removes all notes and the damaged log. The removal becomes durable with the next sync of the folder. */
+  /**
+   * Removes all marker files and the kept copy of a damaged log. This becomes durable with the next sync of the folder.
+   */
   async remove (): Promise<void> {
-    // The notes go last: as long as the damaged log exists, its replacement must count as incomplete.
+    // The marker files are removed last: as long as the damaged log exists, its replacement must count as incomplete.
     await this.#disk.removeFolder(this.damagedDirectory)
     await this.#disk.remove(this.#path('surely'))
     await this.#disk.remove(this.#path('maybe'))
@@ -102,14 +104,14 @@ export class AmnesiaNotes {
   }
 
   /**
-   * Removes the `diverged` note after the log was discarded. The removal is not synced here, because discarding the log
-   * twice is harmless.
+   * Removes the marker file that ordered the log to be discarded, once that is done. The removal is not synced here,
+   * because discarding the log twice is harmless.
    */
   async removeDiverged (): Promise<void> {
     await this.#disk.remove(this.#divergedPath)
   }
 
-  /** Removes the notes because the log has caught up. Posts {@link AmnesiaOver}. */
+  /** Removes the marker files and any damaged copy, because the log has caught up. Posts {@link AmnesiaOver}. */
   readonly over: Effect = {
     run: post =>
       this.#next(async () => {

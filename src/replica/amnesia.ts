@@ -1,6 +1,6 @@
 /**
- * Keeps a replica's amnesia recorded on disk, because the next start could not detect the loss otherwise. If writing or
- * removing a note fails, the change is retried for as long as it still applies.
+ * Keeps a marker file on disk for as long as a replica may lack acknowledged entries (amnesia), because the next start
+ * could not detect the loss otherwise. A failed write or removal of the file is retried while it is still needed.
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
@@ -26,12 +26,12 @@ export class ReplicaAmnesia {
   readonly #notes: AmnesiaEffects | undefined
   /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
   lasts: boolean
-  /** Whether a note is on disk, or is being written or removed. */
+  /** Whether the marker file for lost entries is on disk, or is being written or removed. */
   noted: boolean
   /** Why the log is being discarded; undefined if it is not. */
   #discardReason: string | undefined
 
-  /** @param notes  undefined if amnesia is not recorded on disk */
+  /** @param notes  the effects that write and remove the marker files; undefined if this replica keeps none */
   constructor (notes: AmnesiaEffects | undefined, lasts: boolean, noted: boolean) {
     this.#notes = notes
     this.lasts = lasts
@@ -44,7 +44,7 @@ export class ReplicaAmnesia {
     if (this.#notes !== undefined) out.effect(this.#notes.begun)
   }
 
-  /** Ends amnesia and removes its note. */
+  /** Records that the replica may vote again, and removes the marker file for lost entries. */
   end (out: Outbox): void {
     this.lasts = false
     if (this.noted) out.effect(this.#notes!.over)
@@ -54,7 +54,7 @@ export class ReplicaAmnesia {
    * Handles a leader whose log conflicts at `offset` with entries that this replica holds as committed. Unless every
    * write is synced, a majority may have lost those entries together. The majority's history wins: this replica
    * discards its log and replicates the leader's.
-   * @throws if there are no notes, so that the next start could not know to discard the log
+   * @throws if this replica keeps no marker files, because only such a file can tell the next start to discard the log
    */
   diverge (offset: Offset, out: Outbox): void {
     if (this.#notes === undefined) {
@@ -67,7 +67,10 @@ export class ReplicaAmnesia {
     )
   }
 
-  /** Restarts the replica with an empty log. It has amnesia then, so it cannot help to elect a stale candidate. */
+  /**
+   * Writes a marker file that makes the replica restart with an empty log. The replica then has amnesia, so it cannot
+   * help to elect a candidate that lacks committed entries.
+   */
   discard (reason: string, out: Outbox): void {
     assert(this.#notes !== undefined, 'a log is discarded through a note')
     if (this.#discardReason === undefined) out.effect(this.#notes.diverged)

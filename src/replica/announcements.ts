@@ -20,7 +20,7 @@ export class Announcements {
   inSyncCount = 0
   /** The newest term that was reported; 0 if none was. */
   term = 0
-  /** The generation of the newest assignment; -1 until one arrives. */
+  /** The version number of the newest replica assignment from the controller; -1 until one arrives. */
   generation = -1
 
   constructor (options: AnnouncementsOptions) {

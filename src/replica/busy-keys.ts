@@ -15,9 +15,9 @@ import type { Decided } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'
 
 interface KeyQueue<Request> {
-  /** The number of steps in flight. A pause counts as one. */
+  /** The number of changes to this key that are in flight. A pause counts as one. */
   steps: number
-  /** The time at which the newest step began. */
+  /** The time at which the newest change or pause of this key began. */
   busySince: number
   readonly waiting: Request[]
 }
@@ -26,7 +26,7 @@ export class BusyKeys<Entry, Request> {
   readonly #decisions: Decisions<Entry>
   readonly #waitingMax: number
   readonly #queues = new Map<string, KeyQueue<Request>>()
-  /** The key of each step that has completed and that {@link next} has not returned yet. */
+  /** The key of each change or pause that has completed, until {@link next} returns it. */
   readonly #committed: string[] = []
   #waitingCount = 0
 
@@ -36,7 +36,7 @@ export class BusyKeys<Entry, Request> {
     this.#waitingMax = waitingMax
   }
 
-  /** Whether a step is in flight for the key, so that requests must {@link wait}. */
+  /** Whether the key has a change in flight or is paused, so that requests for it must {@link wait}. */
   isBusy (key: string): boolean {
     return (this.#queues.get(key)?.steps ?? 0) > 0
   }
@@ -47,8 +47,8 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * Proposes the entries, and keeps the key busy until they are committed and {@link next} has returned it. If the
-   * commit fails the key stays busy, because the coordinator then ends.
+   * Proposes the entries, and keeps the key busy until they are committed and {@link next} has returned the key. If the
+   * commit fails the key stays busy, which is harmless because the coordinator then stops.
    */
   decide (key: string, entries: readonly Entry[], decided: Decided, out: Outbox, now: number): void {
     this.pause(key, now)
@@ -58,7 +58,7 @@ export class BusyKeys<Entry, Request> {
     }, out)
   }
 
-  /** Keeps the key busy until {@link resume} is called and {@link next} has returned it. */
+  /** Keeps the key busy until {@link resume} is called and {@link next} has returned the key. */
   pause (key: string, now: number): void {
     const queue = this.#queues.get(key) ?? { steps: 0, busySince: now, waiting: [] }
     queue.steps++
@@ -92,8 +92,8 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * Ends the oldest completed step.
-   * @returns the step's key, whose waiting requests the caller should now {@link take}
+   * Ends the oldest completed change or pause.
+   * @returns its key, whose waiting requests the caller should now {@link take}; undefined if none has completed
    */
   next (): { readonly key: string, readonly busySince: number } | undefined {
     const key = this.#committed.shift()

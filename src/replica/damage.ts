@@ -7,8 +7,8 @@ import type { AppendEntries } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
 
 /**
- * The leader rereads the same batches at every heartbeat. It tries a transfer only once in this many reads, because a
- * transfer blocks appends.
+ * The number of damaged reads between two attempts to transfer leadership. The leader rereads the damaged batches at
+ * every heartbeat, and must not try each time, because a transfer blocks appends.
  */
 const readsBetweenTries = 64
 
@@ -30,7 +30,10 @@ export class ReplicaDamage {
     this.#onDamage = onDamage
   }
 
-  /** Records that a follower dropped this message. The leader resends the batches as if they had been lost. */
+  /**
+   * Records that this follower dropped a message with damaged batches, and reports the damage once per term. The leader
+   * resends the batches as if they had been lost.
+   */
   dropped ({ from, term, offset }: AppendEntries): void {
     if (term === this.#term) return
     this.#term = term
@@ -38,9 +41,9 @@ export class ReplicaDamage {
   }
 
   /**
-   * Records that a leader read damaged batches, for a follower or to deliver pending messages. A single read proves
-   * nothing, because the log may have been truncated meanwhile. After the second, the leader transfers leadership to a
-   * replica that is caught up and so has its own copy.
+   * Records that a leader read damaged batches, for a follower or to deliver pending messages. One such read proves
+   * nothing, because the log may have been truncated meanwhile. After a second one at the same offset, the damage is
+   * reported and the leader tries to transfer leadership to a caught-up replica, which has its own copy.
    */
   read (offset: Offset, { self, leading }: Raft): void {
     this.#reads = offset === this.#offset ? this.#reads + 1 : 1

@@ -20,9 +20,9 @@ import {
 
 /**
  * Reads batches from disk for a follower. `done` is called once with a copy of the bytes. The copy is empty if the
- * files yield no batch, and undefined if no read was made or the plan was stale.
- * @param lags  whether the follower has long been behind. Commits do not wait for it, so its reads must not delay
- *   others.
+ * files yield no batch. It is undefined if no read was made, or if the file was replaced or removed after planning.
+ * @param lags  whether the follower has been behind for a long time. Commits do not wait for such a follower, so its
+ *   reads may be throttled in favour of others.
  */
 export type ReadEntries = (
   plan: ReadPlan,
@@ -70,9 +70,9 @@ export function soundEnd (batches: Uint8Array, offset: Offset, entryTerm: Term):
 }
 
 /**
- * Trims a gap that begins before `offset` at the start of batches that were read from there, for a follower whose log
- * ends inside that gap. Other batches are returned unchanged, and so is a damaged gap, which must not get a new
- * checksum.
+ * If the first batch is a gap (a placeholder for offsets that compaction removed) that begins before `offset`, shortens
+ * it to begin there. A follower needs this if its log ends inside the gap. Other batches are returned unchanged, and so
+ * is a damaged gap, which must not get a new checksum.
  */
 export function trimmedTo (batches: Uint8Array, offset: Offset): Uint8Array {
   if (batches.length === 0 || baseOffsetOf(batches, 0) >= offset) return batches

@@ -4,18 +4,24 @@
  */
 import type { Request } from '../runtime/actor.ts'
 
-/** The longest hold during a transfer. It is many times the duration of a successful election. */
+/** The longest time for which requests are held during a leadership transfer. A successful election takes far less. */
 const handOverMsMax = 1000
 /**
- * The longest hold for a single voter, counted from the first request. The voter must first save its vote, and no other
- * replica could lead.
+ * The longest time for which a group's only voter holds requests before its first election, counted from the first
+ * request. It is long because the voter must save its vote to disk, and no other replica could serve the requests.
  */
 const firstMsMax = 10_000
 
 export class HeldRequests {
-  /** The held requests in arrival order. The senders' credit bounds how many can arrive in so short a time. */
+  /**
+   * The held requests in arrival order. There is no limit here, because flow control bounds what each sender has in
+   * flight.
+   */
   #requests: Request[] = []
-  /** The deadline of the hold. Infinity if the hold began at the start and no request has arrived yet. */
+  /**
+   * The time until which requests are held; undefined if they are not. Infinity if the replica has held requests since
+   * its start and none has arrived yet.
+   */
   #until: number | undefined
 
   /** @param holds  whether to hold requests from the start, because no other replica can lead */
@@ -55,8 +61,8 @@ export class HeldRequests {
 }
 
 /**
- * Returns a deep copy of a message, because its bytes are borrowed. This is the only extra copy that a held request
- * costs.
+ * Returns a deep copy of a message, because its bytes are valid only while it is being received. This is the only extra
+ * copy that a held request costs.
  */
 function copied<Value> (value: Value): Value {
   if (typeof value !== 'object' || value === null) return value

@@ -10,7 +10,7 @@ export type { RaftMessage } from '../raft/messages.ts'
 export interface RaftOut extends Message {
   readonly kind: 'raft-out'
   readonly group: RaftGroupKey
-  /** The bytes are borrowed, so the links copy them before `receive` returns. */
+  /** The sender may reuse the message's bytes, so the links actor copies them before its `receive` returns. */
   readonly message: RaftMessage
 }
 

@@ -32,8 +32,8 @@ export interface StateMachine<Entry> {
 }
 
 /**
- * Called once with the outcome of a decision. False means that it was lost or that its outcome is unknown, so the
- * requester must retry.
+ * Called once with the outcome of proposing entries. False means that they were lost or that their outcome is unknown,
+ * so the requester must retry.
  */
 export type Decided = (committed: boolean, out: Outbox) => void
 
@@ -41,8 +41,8 @@ export interface UncommittedBatch<Entry> {
   /** The offset after the batch. */
   readonly endOffset: Offset
   /**
-   * Decodes the entries, normally only once they are committed. Until a replica learns the high watermark, it may hold
-   * every batch after its snapshot here.
+   * Decodes the batch's entries. Decoding is deferred, normally until the commit, because a replica that does not know
+   * the high watermark yet may have to queue every batch after its snapshot.
    */
   readonly entries: () => readonly Entry[]
   /** The callbacks that wait for this batch to commit. Empty on a follower. */
@@ -57,7 +57,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   /** The index of the first batch in `#uncommitted` that has not been applied. */
   #head = 0
   #appliedEnd = 0 as Offset
-  /** The size of the most recently restored snapshot. */
+  /** The size in bytes of the most recently restored snapshot. */
   restoredBytes = 0
 
   constructor (machine: Machine) {
@@ -78,7 +78,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return this.#uncommitted.length - this.#head
   }
 
-  /** Queues a batch that is replayed at a start or received by a follower. The bytes are borrowed. */
+  /** Queues a batch that is replayed at startup or received by a follower. The bytes are valid only during the call. */
   apply (batch: Uint8Array): void {
     const endOffset = nextOffsetOf(batch, 0) as Offset
     // An applied batch may arrive again after a truncation.
@@ -188,7 +188,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 }
 
 function entriesOf<Entry> (batch: Uint8Array): () => Entry[] {
-  // Copy the payload, because the batch is borrowed and the machine keeps bytes of its entries.
+  // Copy the payload, because the batch's buffer is reused and the state machine may keep views of the entries' bytes.
   const payload = batch.slice(batchHeaderBytes)
   const count = recordCountOf(batch, 0)
   return () => [...readRecords(payload, count)].map(({ value }) => decode<Entry>(value!))

@@ -1,12 +1,13 @@
 /**
- * Keeps the log of a state machine within a small multiple of its state. Files are removed by whole segments, so a
- * snapshot also ends the segment.
+ * Keeps the log of a state machine within a small multiple of the size of its state. Only whole segments can be
+ * removed, so taking a snapshot also rolls the segment, unless that is still small.
  *
  * ```
  *  while it is written   [ older snapshot … ][ newer snapshot … ][ … ]   the log below the older one is removed
  *  quiet and oversized                          one snapshot, twice [ ]  the whole log is removed
  * ```
- * The second case follows a burst, weeks of light use, a state that has shrunk, or an earlier version's large segment.
+ * A log can be quiet and far larger than its state after a burst, after weeks of light use, when the state has shrunk,
+ * or when an earlier version left a large segment.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -36,13 +37,19 @@ export interface TrimmingOptions {
 /** The default limit. Simulations lower it, because their logs are short. */
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /**
- * A quiet log that is larger than this many snapshot intervals has had a burst, and is reviewed at once. A log that is
- * written steadily holds up to three intervals.
+ * A quiet log is compared with the size of its state without delay if it holds more than this many times the bytes
+ * between two snapshots. Only a burst makes it that large: under steady writes it holds up to three times as much.
  */
 const burstIntervals = 4
-/** Smaller logs are reviewed at most this often per MiB of state, because measuring the state means encoding it. */
+/**
+ * The minimum time between two comparisons of a quiet log's size with its state, unless the log has had a burst. It is
+ * multiplied by the state's size in MiB, if above 1, because measuring the state means encoding it.
+ */
 const reviewEveryMs = 5 * 60_000
-/** A review empties a log whose files exceed both this multiple of the state and this share of the minimum interval. */
+/**
+ * A quiet log is replaced by a snapshot if its files exceed both `reviewFactor` times the size of the state and
+ * `reviewShare` of `snapshotBytesMin`.
+ */
 const reviewFactor = 8
 const reviewShare = 1 / 32
 
@@ -63,17 +70,20 @@ export class LogTrimming {
    * saving may have to wait.
    */
   #snapshot: Snapshot | undefined
-  /** The bytes appended since the last snapshot. */
+  /** The number of bytes appended since the last snapshot. */
   #bytesSince: number
   #snapshotBytes: number
-  /** The log end, the time and the size of the state at the last review. */
+  /** The log end, the time and the size of the state when the log's size was last compared with the state's. */
   #reviewed = { end: -1, atMs: -Infinity, stateBytes: 0 }
-  /** Whether the last review found the log far larger than the state. */
+  /** Whether the log was far larger than the state when their sizes were last compared. */
   #isOversized = false
   /** The log end at the previous call of {@link trim}. */
   #endSeen = -1
 
-  /** @param applyAll  on the leader, makes the applied end reach the log end if the log ends with Raft's own batches */
+  /**
+   * @param applyAll  on the leader, appends an empty batch. This moves the applied end up to the log end when the log
+   *   ends with Raft's control batches, which are never applied.
+   */
   constructor (options: TrimmingOptions, applyAll: (out: Outbox) => void) {
     this.#options = options
     this.#replica = options.replica
@@ -86,7 +96,8 @@ export class LogTrimming {
   /** Whether {@link trim} has work to do even if nothing more is appended. */
   get hasWork (): boolean {
     if (this.#snapshot !== undefined) return true
-    // A follower whose log ends with Raft's own batches waits for the next entry, which restarts the trimming.
+    // A follower cannot snapshot the whole log while it ends with Raft's control batches, which are never applied. It
+    // waits for the next entry, which restarts the trimming.
     const { log, role } = this.#replica
     const canEmpty = this.#options.entries.end === log.logEndOffset || role === 'leader'
     return this.#isOversized ? canEmpty : this.#needsReview
@@ -113,7 +124,8 @@ export class LogTrimming {
     const { logEndOffset: end } = log
     const isQuiet = end === this.#endSeen && end === log.durableEndOffset && end === highWatermark
     this.#endSeen = end
-    // The steps after a final snapshot wait for an idle disk, so they must not hold up the next snapshot.
+    // Removing the whole log below a snapshot waits until the log has no background job. That must not hold up the next
+    // snapshot, so the removal is abandoned when one is due.
     const isSaved = this.#snapshot !== undefined && this.#snapshot.offset <= log.snapshotOffset
     if (isSaved && (!this.#snapshot!.isFinal || this.#isDue)) this.#snapshot = undefined
     if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
@@ -178,15 +190,16 @@ export class LogTrimming {
   }
 
   /**
-   * Removes the log below a final snapshot. The older snapshot is useless without the log that follows it, so a copy of
-   * the final one replaces it, and one damaged file still cannot lose the state. The copy is named after the preceding
-   * offset; its content says where it really ends.
+   * Takes the next step of removing the whole log below a snapshot. The older snapshot is useless without the log that
+   * follows it, so a copy of the new one replaces it, and one damaged file still cannot lose the state. The copy needs
+   * its own file name, so it is saved under `offset - 1`; its content holds the real offset.
    */
   #removeBelow ({ offset, bytes }: Snapshot, out: Outbox): void {
     const { log } = this.#replica
     if (log.isWorking) return
     if (log.closedEnd < offset) log.endSegment(out)
-    // The first file may remain, because a log that was rejecting writes could not end its segment at the snapshot.
+    // This checks the log start and not the files, because the first file may remain: a log that was rejecting writes
+    // could not roll its segment at the snapshot's offset.
     else if (log.logStartOffset < offset) log.deleteBefore(offset, out)
     else {
       log.checkpoint(out, { offset: offset - 1 as Offset, bytes })

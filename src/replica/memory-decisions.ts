@@ -1,4 +1,7 @@
-/** Implements {@link Decisions} without a log. Decisions commit at once, and are lost when the process ends. */
+/**
+ * Implements {@link Decisions} without a log. Proposed entries are applied immediately, and are lost when the process
+ * ends.
+ */
 import type { Outbox } from '../runtime/actor.ts'
 import type { Decided, StateMachine } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'

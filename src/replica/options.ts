@@ -36,11 +36,11 @@ export interface ReplicaOptions {
   /** Whether every member syncs every write regardless of its settings, so that committed entries are never lost. */
   readonly alwaysSynced: boolean
   /**
-   * The members that the controller intends for the group. A member with amnesia waits to hear from them even if its
-   * log does not list them.
+   * The members that the controller has assigned to the group. A member that may have lost entries waits to hear from
+   * them before it votes again, even if its log does not list them.
    */
   readonly intendedMembers?: readonly MemberId[]
   readonly notes?: AmnesiaEffects
-  /** Whether the amnesia is recorded on disk. */
+  /** Whether a marker file on disk says that the replica has lost, or may have lost, entries. */
   readonly noted?: boolean
 }

@@ -60,7 +60,10 @@ export class PlacedReplica {
   #leads = false
   #isStuck = false
   #isConfirmed = false
-  /** The target of a leadership transfer that waits for {@link PlacedOwner.hasUnrepeatable}. */
+  /**
+   * The member that is to become leader, while the transfer waits for requests that clients cannot retry; see
+   * {@link PlacedOwner.hasUnrepeatable}.
+   */
   #successor: MemberId | undefined
 
   constructor (options: PlacedReplicaOptions) {
@@ -74,11 +77,14 @@ export class PlacedReplica {
   get leads (): boolean {
     return this.#leads
   }
-  /** Whether new appends could not have been committed at the last check. */
+  /** Whether, at the last check, this replica led but too many voters lagged for it to commit anything. */
   get isStuck (): boolean {
     return this.#isStuck
   }
-  /** Whether an assignment has come from metadata that this broker has confirmed to be current since its start. */
+  /**
+   * Whether the replica has received an assignment from metadata that the broker has confirmed, since it started, to be
+   * up to date.
+   */
   get isConfirmed (): boolean {
     return this.#isConfirmed
   }
@@ -134,7 +140,10 @@ export class PlacedReplica {
     this.resumeHandOver(out, now)
   }
 
-  /** Call it after the owner has handled a message that may have completed an unrepeatable request. */
+  /**
+   * Starts a postponed leadership transfer if it need not wait any longer. Call it after the owner has handled a
+   * message that may have completed a request which clients cannot retry.
+   */
   resumeHandOver (out: Outbox, now: number): void {
     const to = this.#successor
     if (to === undefined || (this.#mustFinish && !this.#held.isOver(now))) return
@@ -143,7 +152,8 @@ export class PlacedReplica {
   }
 
   /**
-   * Call it after anything else that may have changed the role, term, configuration or high watermark.
+   * Reports changes of the role, term, configuration or high watermark to the owner and the controller. Call it after
+   * anything that may have changed them, unless {@link handled} is called.
    * @param checksInSync  whether to check the in-sync replicas too
    */
   follow (out: Outbox, now: number, checksInSync = false): void {
@@ -164,8 +174,8 @@ export class PlacedReplica {
   }
 
   /**
-   * Sets the partition's desired replicas, which the leader then approaches by itself. An older generation is stale and
-   * is ignored.
+   * Sets the partition's desired replicas. The leader then changes the group's membership step by step to match them.
+   * An assignment with an older generation is ignored.
    */
   #assign ({ voters, generation, settled, certain }: PartitionAssigned, out: Outbox, now: number): void {
     this.#isConfirmed ||= certain

@@ -24,11 +24,11 @@ export interface PartitionAssigned extends Message {
   readonly kind: 'partition-assigned'
   readonly voters: readonly MemberId[]
   /**
-   * Grows with each change of the partition's replicas in the metadata log. An assignment that is not newer sets no new
-   * target.
+   * The version number of the assignment, which grows with each change of the partition's replicas in the metadata log.
+   * The replica changes its desired membership only for a higher number than it has seen.
    */
   readonly generation: number
-  /** Whether the group has already reached these voters. */
+  /** Whether the group's membership already consists of these voters. */
   readonly settled: boolean
   /** Whether the assignment comes from current metadata, which includes everything that is committed. */
   readonly certain: boolean

@@ -18,7 +18,7 @@ export class ReadIndexQueue<Read> {
   readonly #capacity: number
   #waiting: Array<{ readonly read: Read, readonly round: number, readonly readIndex: number }> = []
 
-  /** @param capacity  the owner checks it with {@link isFull} before it adds a read */
+  /** @param capacity  the limit on waiting reads, which the owner must check with {@link isFull} before it adds one */
   constructor (replica: Leader, capacity = Infinity) {
     this.#replica = replica
     this.#capacity = capacity
@@ -28,14 +28,15 @@ export class ReadIndexQueue<Read> {
     return this.#waiting.length
   }
 
-  /** @param others  the owner's other requests in flight that count towards the capacity */
+  /** @param others  the number of the owner's other requests in flight that count towards the capacity */
   isFull (others = 0): boolean {
     return this.count + others >= this.#capacity
   }
 
   /**
-   * Starts a round for the read. The replica must be an established leader. A single voter confirms the round at once
-   * and receives no response, so the owner needs another event, such as the end of the turn, to take the read.
+   * Queues the read and starts a ReadIndex round for it. The replica must be a leader that knows all earlier commits.
+   * In a group with one voter the round is confirmed immediately and no response arrives, so the owner must arrange
+   * another event, such as the end of the turn, in which to take the read.
    * @returns the round
    */
   add (read: Read, out: Outbox): number {

@@ -10,7 +10,9 @@ export class ReplicaLog implements RaftLog {
     this.#log = log
   }
 
-  /** The start of the log's files. It lies on a batch boundary, which the start that clients see need not. */
+  /**
+   * The first offset in the log's files. It is always a batch boundary, unlike the log start offset that clients see.
+   */
   get startOffset (): Offset {
     return this.#log.firstOffset
   }

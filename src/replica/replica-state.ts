@@ -13,7 +13,10 @@ import { ControlType } from '../record/control-types.ts'
 
 /** The state that a replica's owner derives from the log's batches, on leader and follower alike. */
 export interface DerivedState {
-  /** Applies a batch of the log. The bytes are borrowed. Raft's own control batches are not passed here. */
+  /**
+   * Applies a batch of the log. The bytes are valid only during the call. Raft's own control batches are not passed
+   * here.
+   */
   apply(batch: Uint8Array): void
   /**
    * @param below  excludes the effects of batches at or after this offset. The snapshot's receiver gets those batches
@@ -30,7 +33,10 @@ export interface DerivedState {
    * Log files from this offset on must be kept, even below the log start. Omitted if the owner needs none.
    */
   readonly keptFrom?: number
-  /** The `purgeTo` of the log's newest compaction entry, committed or not. Omitted if the log is never compacted. */
+  /**
+   * The offset below which the log's newest compaction entry, committed or not, allows tombstones to be removed.
+   * Omitted if the log is never compacted.
+   */
   readonly purgeTo?: number
   /** Called if batches after the restored snapshot were deleted, and so could not be applied. */
   missed?(): void
@@ -56,8 +62,8 @@ export class ReplicaState {
 
   /**
    * Returns the callbacks that rebuild this state when the log is opened. The initial configuration is saved when the
-   * log is created, and that copy always wins. A later start may be given an older configuration, which could make this
-   * member the only voter of a group that it left and rejoined long ago.
+   * log is created, and the saved copy overrides the one passed to the constructor. After a restart that one may be
+   * outdated, and could make this member the only voter of a group that it left and rejoined long ago.
    */
   replay (): LogReplay {
     return {
@@ -112,8 +118,8 @@ export class ReplicaState {
   }
 
   /**
-   * Returns the offset from which batches must stay in the log, because they hold a configuration that no snapshot
-   * covers.
+   * Returns the offset of the first configuration that no snapshot covers, or Infinity if there is none. Batches at and
+   * after that offset must stay in the log.
    * @param snapshotOffset  the exclusive end of the newest snapshot
    */
   neededFrom (snapshotOffset: Offset): Offset {

@@ -56,7 +56,7 @@ interface EntriesLoaded extends Message {
   readonly kind: 'entries-loaded'
   readonly to: MemberId
   readonly offset: Offset
-  /** The edition when the read was planned. */
+  /** The version of the compacted log when the read was planned. The batches are not sent if it has changed since. */
   readonly edition: Edition | undefined
   /** Undefined if no read was made; empty if the files yielded no batch. */
   readonly batches: Uint8Array | undefined
@@ -81,8 +81,8 @@ export type ReplicaMessage =
   AmnesiaMessage
 
 /**
- * Is notified of replicated batches and truncations. A leader's own appends are not reported, since the owner makes
- * them.
+ * The listener for a replica's replicated batches and truncations. A leader's own appends are not reported, since the
+ * owner makes them.
  */
 export interface ReplicaOwner {
   /**
@@ -116,7 +116,7 @@ export class Replica {
   #target: Target | undefined
   /** See {@link Raft.otherOfTwo}. */
   #otherOfTwo = noMember
-  /** The term in which the target was last passed to the Raft leader; 0 if it must be passed again. */
+  /** The term in which the desired membership was last passed to the Raft leader; 0 if it must be passed again. */
   #announcedTerm = 0
   /** The last durable end that was reported to Raft. Other members may rely on it. */
   #durableEnd = 0 as Offset
@@ -191,7 +191,8 @@ export class Replica {
 
   /**
    * Whether this replica is the only voter and leads as soon as its vote is on disk. Lost entries may have added other
-   * voters, so this is false with amnesia `surely`, and with `maybe` if the controller intends other members.
+   * voters, so this is false if the replica has surely lost entries, or if it may have and the controller has assigned
+   * other members to the group.
    */
   get electsItself (): boolean {
     const { amnesia, intendedMembers = [] } = this.#options
@@ -217,8 +218,8 @@ export class Replica {
   }
 
   /**
-   * Whether this replica may serve reads. It must lead, or be the only voter and have led, so that no other replica can
-   * have committed anything.
+   * Whether this replica may serve reads. It must either lead, or be the only voter, past its first term and without
+   * lost entries, in which case no other replica can have committed anything.
    */
   get readable (): boolean {
     return this.role === 'leader' ||
@@ -253,7 +254,10 @@ export class Replica {
     return this.#raft?.leading?.isStuck(this.#options.timing.lagMsMax / this.#options.timing.tickMs) === true
   }
 
-  /** Returns the exclusive end of the entries that are committed and also durable on at least `replicasMin` voters. */
+  /**
+   * Returns the exclusive end of the entries that are committed and also durable on at least `replicasMin` voters, or
+   * on all voters if the group has fewer.
+   */
   acknowledgedEnd (replicasMin: number): Offset {
     const { voters } = this.configuration
     const wanted = Math.min(replicasMin, voters.length)
@@ -281,7 +285,7 @@ export class Replica {
     return this.log.logEndOffset
   }
 
-  /** Sets the desired membership. Whenever this replica leads, it approaches the target step by step. */
+  /** Sets the desired membership. Whenever this replica leads, it changes the group step by step to match it. */
   setTarget (target: Target, out: Outbox): void {
     this.#out = out
     this.#target = target
@@ -290,7 +294,10 @@ export class Replica {
     this.#settle()
   }
 
-  /** Sets the group's voters as the controller knows them for certain; empty if the controller is not certain. */
+  /**
+   * Sets the group's voters according to metadata that is known to be current; empty if they are uncertain or changing.
+   * In a group of exactly two, this lets a voter that has lost entries vote for the other one.
+   */
   setCertainVoters (voters: readonly MemberId[]): void {
     this.#otherOfTwo = voters.length === 2 && voters.includes(this.self)
       ? voters.find(voter => voter !== this.self)!
@@ -298,7 +305,7 @@ export class Replica {
     if (this.#raft !== undefined) this.#raft.otherOfTwo = this.#otherOfTwo
   }
 
-  /** Whether the group has reached its target membership and committed it. */
+  /** Whether the group's configuration is committed and equals the desired membership, if one is set. */
   get settled (): boolean {
     const { current } = this.state.configurations
     if (isJoint(current) || !this.state.configurations.isCommitted(this.highWatermark)) return false
@@ -369,7 +376,10 @@ export class Replica {
     return event
   }
 
-  /** @param owned  whether the owner's state matches the log end and can be saved; see {@link Log.close} */
+  /**
+   * @param owned  whether to save the owner's state as a snapshot, which requires that it matches the log end; see
+   *   {@link Log.close}
+   */
   async close (owned: boolean): Promise<void> {
     await this.log.close(owned ? this.state.snapshot() : undefined)
   }
@@ -476,7 +486,8 @@ export class Replica {
         this.#wasCut()
         break
       case 'ready':
-        // Pass the target to the leader again, since it could not append a configuration while the log rejected writes.
+        // Pass the desired membership to the leader again, since it could not append a configuration while the log
+        // rejected writes.
         this.#announcedTerm = 0
         if (this.#raft?.isOnlyVoter === true) this.#raft.campaign()
         break
@@ -509,7 +520,8 @@ export class Replica {
     if (raft === undefined) return
     if (this.amnesia && !raft.amnesia) this.#amnesia.end(this.#out)
     if (raft.highWatermark > this.log.highWatermark) this.log.advanceHighWatermark(raft.highWatermark)
-    // A target without a generation ends with the leadership that set it, because the next leader may set another.
+    // A desired membership without a generation is dropped when this replica stops leading, because the next leader may
+    // be given a different one.
     if (raft.leading === undefined && this.#target?.generation === undefined) this.#target = undefined
     if (raft.leading !== undefined && this.#target !== undefined && this.#announcedTerm !== raft.term) {
       this.#announcedTerm = raft.term
@@ -579,7 +591,10 @@ export class Replica {
     return verdict === 'append'
   }
 
-  /** Appends the leader's batches, which have already been validated. A gap is trimmed to begin at `from`. */
+  /**
+   * Appends the leader's batches at and after `from`, which have already been validated. A gap batch, which stands for
+   * offsets that compaction removed, is shortened if it straddles `from`.
+   */
   #appendEntries (batches: Uint8Array, from: Offset): void {
     for (let at = 0; at < batches.length;) {
       const end = at + batchBytesOf(batches, at)
@@ -600,7 +615,8 @@ export class Replica {
       log.syncAppended()
       this.#raft!.configured()
     }
-    // The leader purges tombstones once every member has acknowledged a compaction entry, so that must last too.
+    // Always sync a compaction entry too. Tombstones may be removed once every member has acknowledged it, so no member
+    // may lose it, or the entries before it, in a power failure.
     if (hiddenTypeOf(batch, 0) === ControlType.compaction) log.syncAppended()
     this.#owner.appended(batch)
   }
@@ -610,7 +626,8 @@ export class Replica {
     const lags = this.#raft!.leading!.progress.get(to)!.lags(lagMsMax / tickMs, electionTicks)
     const plan = this.log.readStored(offset, bytesMax, Math.min(endOffset, this.log.durableEndOffset) as Offset)
     const edition = this.#editions.at(offset, this.term)
-    // The bytes are reserved during the read. Otherwise every partition would start one before the first is charged.
+    // Charge the expected size to the quota for the duration of the read. Otherwise every partition would start a read
+    // before the first one is charged.
     const quota = this.#quotaOf(to)
     const reserved = Math.min(plan?.bytes ?? 0, bytesMax)
     quota?.charge(reserved)

@@ -28,11 +28,11 @@ import type { Replica, ReplicaMessage, ReplicaOwner } from './replica.ts'
 export type { Decided, StateMachine } from './log-entries.ts'
 export type { CompactionLimits } from './log-trimming.ts'
 
-/** The part of the host that a component needs in order to make decisions. */
+/** The interface through which a component proposes entries to a replicated state machine and reads its state. */
 export interface Decisions<Entry> {
   /**
    * Proposes entries, which are committed all together or not at all. Without entries, `decided` is called once all
-   * earlier decisions are committed, which may be at once.
+   * earlier proposals are committed, which may be before this call returns.
    */
   decide(entries: readonly Entry[], decided: Decided, out: Outbox): void
   /**
@@ -60,9 +60,9 @@ interface MachineMaintenance extends Message {
 }
 const maintenance: MachineMaintenance = { kind: 'machine-maintenance' }
 const maintenanceMs = 1000
-/** The limit on waiting decisions and reads together. */
+/** The limit on the total number of uncommitted proposals and waiting reads. */
 const waitingMax = 50_000
-/** The decisions of one turn go into one batch, up to this size. */
+/** The entries that are proposed in one turn go into one batch, which is appended early if it reaches this size. */
 const batchBytesMax = 1 << 20
 
 export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry>, ReplicaOwner {
@@ -70,14 +70,14 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #replica: Replica
   readonly #entries: LogEntries<Entry, Machine>
   readonly #trimming: LogTrimming
-  /** The term in which this host makes decisions; 0 if it does not lead. */
+  /** The term in which this host leads and accepts proposals; 0 if it does not. */
   #term = 0 as Term
-  /** The entries that were decided in this turn and are not yet in the log, one record each. */
+  /** The entries that were proposed in this turn and are not yet in the log, one record each. */
   readonly #batch = new ValueBatch()
   #gathered: Entry[] = []
   #gatheredFor: Decided[] = []
   readonly #reads: ReadIndexQueue<Decided>
-  /** The number of decisions whose outcome has not been reported. */
+  /** The number of calls of {@link decide} whose outcome has not been reported. */
   #waiting = 0
   #maintenanceSet = false
   /** The outbox of the message that is being handled. */
@@ -98,8 +98,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   /**
-   * Whether the host leads, is up to date and has capacity. Check it before {@link read} and before a decision without
-   * entries.
+   * Whether the host leads, has applied all earlier commits, and is below its limit on waiting requests. Check it
+   * before {@link read}, and before {@link decide} without entries.
    */
   get canRead (): boolean {
     return this.#term !== 0 && !this.#reads.isFull(this.#waiting)
@@ -110,7 +110,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     return this.canRead && this.#replica.canAppend
   }
 
-  /** Whether all decisions are committed. */
+  /** Whether all proposed entries are committed and applied. */
   get isSettled (): boolean {
     return this.#entries.uncommittedCount === 0 && this.#gathered.length === 0
   }
@@ -133,7 +133,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       this.#gathered.push(entry)
     }
     this.#gatheredFor.push(decided)
-    // The caller may be in the middle of an operation, so a failure to append is reported only at the end of the turn.
+    // A failure to append runs callbacks, and the caller may be in the middle of an operation. So a full batch is
+    // appended now only if that will succeed, and otherwise waits for the end of the turn.
     if (this.#batch.bytes >= batchBytesMax && this.#replica.canAppend) this.#write(out)
     else out.turnEnd()
   }
@@ -219,9 +220,10 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
   }
 
-  /** Appends this turn's decisions to the log as one batch. */
+  /** Appends the entries that were proposed in this turn to the log as one batch. */
   #write (out: Outbox): void {
-    // Since the owner checked `canDecide`, the log has begun to reject appends or a leadership transfer has started.
+    // After the owner checked `canDecide`, the log may have begun to reject appends, or a leadership transfer may have
+    // started.
     if (!this.#replica.canAppend) return this.#resign(out)
     const batch = this.#batch.finish()
     const entries = this.#gathered
@@ -264,8 +266,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   /**
-   * Appends a batch without entries. Replicas of every version apply it, which moves their applied end past Raft's own
-   * batches.
+   * Appends a batch without entries. Replicas of every software version apply it, which moves their applied end past
+   * any Raft control batches before it.
    */
   #appendEmpty (out: Outbox): void {
     if (this.#term === 0 || !this.#replica.canAppend) return

@@ -36,7 +36,7 @@ export class Votes implements Actor<VotesMessage> {
   readonly #store: HardStateStore
   readonly #spendReserve: () => Promise<void>
   readonly #controller: ActorId | undefined
-  /** The groups of each topic at the last check. */
+  /** The Raft groups of each topic, as of the last time that the controller was asked about deleted topics. */
   #checked = new Map<TopicId, string[]>()
   /** For each group with saves in flight, the newest request and the number of requests. */
   readonly #inFlight = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()
