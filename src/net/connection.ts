@@ -10,7 +10,8 @@ import type { FramePool } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**
- * The memory that a partial request gets in advance, so that one with a typical batch is not moved while it arrives.
+ * The largest buffer that is allocated for a request before all of it has arrived. A request with a typical batch fits,
+ * so it need not be copied to a larger buffer.
  */
 const claimBytesMax = 1024 * 1024 + 64 * 1024
 
@@ -41,7 +42,10 @@ export interface Receiver {
   readonly waits?: boolean
 }
 
-/** A receiver that reads from the first byte on. Its client may close its side and still wait for responses. */
+/**
+ * A receiver that gets all bytes of a connection, instead of taking it over later. Its client may half-close the
+ * connection and still wait for responses.
+ */
 export interface FirstReceiver extends Receiver {
   /** Called when the client has sent its last byte. */
   ended(): void
@@ -92,7 +96,9 @@ export class Connection implements CutterOwner {
   readonly #cutter: FrameCutter
   readonly #joiner: WriteJoiner
 
-  /** How long the current frame has been arriving, as counted by the owner's sweep; -1 until a sweep has seen it. */
+  /**
+   * How long the current frame has been arriving, as summed by {@link isFrameLate}; -1 until that has seen the frame.
+   */
   #frameMs = -1
   #paused = false
   /** Whether a Kafka frame has arrived on this connection. */
@@ -159,7 +165,7 @@ export class Connection implements CutterOwner {
     this.#owner.handleDirty!(this)
   }
 
-  /** Registers the lender of bytes that are queued, or will be queued before the next {@link flush}. */
+  /** Calls `lender.release` once the bytes that are queued up to the next {@link flush} have been sent or dropped. */
   lend (lender: Lender): void {
     if (this.closed) lender.release()
     else this.#lenders.push(lender)
@@ -207,7 +213,7 @@ export class Connection implements CutterOwner {
   }
 
   /**
-   * Writes one buffer to the socket at once, for an owner that queues nothing.
+   * Writes one buffer to the socket immediately, for an owner that does not use {@link write} and {@link flush}.
    * @param lender  released when the kernel has accepted the bytes, but only if this returns false
    * @returns true if the kernel has accepted the bytes, or never will
    */
@@ -228,7 +234,7 @@ export class Connection implements CutterOwner {
     this.#socket.pause()
   }
 
-  /** Offers the frame that was not admitted again, if there is one, and resumes reading. */
+  /** Offers the owner the frame that it could not accept earlier, if there is one, and resumes reading. */
   resume (): void {
     if (this.#consuming) {
       this.#resumeWanted = true
@@ -238,8 +244,8 @@ export class Connection implements CutterOwner {
     this.#consuming = true
     const used = this.#cutter.offerAgain()
     this.#endConsuming()
-    // Inside a `receive`, the requests that were just passed on wait in mailboxes as views of this buffer, so the
-    // buffer is released only after the turn.
+    // If this runs inside an actor's `receive`, the requests that were just passed on still wait in mailboxes and point
+    // into this buffer. The buffer is therefore released only after the turn.
     if (used !== undefined) this.#sockets.afterTurn(() => this.#pool.release(used))
     if (this.#paused && this.#canRead()) {
       this.#paused = false
@@ -283,7 +289,7 @@ export class Connection implements CutterOwner {
     return this.#cutter.begunBytes < (this.#frameMs - frameGraceMs) / 1000 * frameBytesPerSecondMin
   }
 
-  /** Returns the bytes read and written since the last call. */
+  /** Returns the numbers of bytes read and written since the last call. */
   takeTraffic (): { read: number, written: number } {
     const traffic = { read: this.#bytesRead, written: this.#bytesWritten }
     this.#bytesRead = 0
@@ -383,8 +389,8 @@ export class Connection implements CutterOwner {
 }
 
 /**
- * Returns whether the bytes begin a TLS handshake (record type 22, version 3.x). As a frame length they are above 350
- * MB.
+ * Returns whether the bytes begin a TLS handshake (record type 22, version 3.x). Read as the length of a Kafka frame,
+ * they would mean more than 350 MB.
  */
 function isTls (bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 22 && bytes[at + 1] === 3

@@ -18,7 +18,7 @@ import type { FramePool, FrameWaiter } from './frame-pool.ts'
 const lengthBytes = 4
 /**
  * A partial frame smaller than this is kept outside the pool, so that connections that send only a length or a header
- * take no memory from others. All pool buffers are larger, so the size tells the two kinds unpooled.
+ * take no memory from others. All pool buffers are larger, so a buffer's size shows whether it came from the pool.
  */
 const stubBytes = 512
 /** A frame's buffer is at most this multiple of the bytes received, so a false length costs little memory. */
@@ -56,8 +56,9 @@ export class FrameCutter implements FrameWaiter {
   /** The maximum frame size, without the length prefix. */
   frameBytesMax: number
   /**
-   * The most memory that a partial frame gets in advance, so that a typical request is not moved while it arrives. The
-   * buffer of a larger frame doubles each time it fills up. With 0, no memory is given in advance.
+   * The largest buffer that is allocated for a frame before all of it has arrived, so that a typical request is not
+   * copied again. The buffer of a larger frame doubles each time it fills up. With 0, the buffer grows only as bytes
+   * arrive.
    */
   claimBytesMax: number
   readonly #frameBytesMin: number
@@ -105,7 +106,7 @@ export class FrameCutter implements FrameWaiter {
     return this.#stalled
   }
 
-  /** The bytes received of a partial frame that has a buffer; 0 if there is no such frame. */
+  /** The number of bytes received of the current partial frame; 0 if there is none, or if the cutter is waiting. */
   get begunBytes (): number {
     return this.#assembly === undefined || this.#stalled ? 0 : this.#filled
   }
@@ -125,8 +126,8 @@ export class FrameCutter implements FrameWaiter {
       this.#cut(assembly, 0, this.#filled + count, true)
       if (this.#assembly !== assembly) this.#release(assembly)
     } else {
-      // This is the first read after a pause. Its buffer was chosen before the assembly began, so the two are joined by
-      // a copy.
+      // This is the first read after a pause. The socket chose the shared buffer for it before the partial frame got a
+      // buffer of its own, so the two parts are joined by a copy.
       const joined = new Uint8Array(this.#filled + count)
       joined.set(assembly.subarray(0, this.#filled))
       joined.set(buffer.subarray(0, count), this.#filled)

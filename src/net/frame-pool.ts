@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.ts'
 
 const classBytesMin = 4 * 1024
-/** Large enough to keep the buffers of 8 MiB requests, which as garbage would each cause a full V8 collection. */
+/** Large enough to keep the buffers of 8 MiB requests, each of which would cause a full V8 collection if discarded. */
 const idleBytesMaxDefault = 16 * 1024 * 1024
 /**
  * How many buffers may be lent ahead of the first waiter. After that, the first waiter must be served next, or a large
@@ -33,7 +33,10 @@ export class FramePool {
   readonly #idle = new Map<number, Uint8Array[]>()
   /** The waiters, in arrival order. */
   readonly #waits = new Map<FrameWaiter, Wait>()
-  /** The one waiter that keeps more than `bytesMax`. Its bytes are not counted, or no other connection could wait. */
+  /**
+   * The one waiter that may already hold more than `bytesMax` of its request. Its bytes do not count towards
+   * `#keptBytes`, because they would leave no allowance for any other waiter.
+   */
   #oversized: FrameWaiter | undefined
   #idleBytes = 0
   #lentBytes = 0
@@ -95,8 +98,8 @@ export class FramePool {
       this.#again = false
       for (const [waiter, { wantedBytes }] of this.#waits) {
         if (!this.#hasCapacity(classBytesMin)) break
-        // Only the overdue waiter can acquire now. Any other would rejoin the end of the queue, and this loop would not
-        // end.
+        // The first waiter has been overtaken too often, so no other may acquire now. Any other that was called would
+        // rejoin the end of the queue, and this loop would not end.
         if (this.#isOverdue && waiter !== this.#first) break
         if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)

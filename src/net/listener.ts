@@ -75,8 +75,9 @@ export async function reservePort (host: string, port: number): Promise<number> 
 }
 
 /**
- * Keeps the system from choosing a reserved port for another socket, until the result is disposed of. Listeners that
- * name the port can still bind it. Only Linux allows both, and it needs `net.BoundSocket`; elsewhere nothing is held.
+ * Keeps the operating system from assigning this port to another socket as an ephemeral port, until the result is
+ * disposed of. Listeners that name the port can still bind it. This works only on Linux, with `net.BoundSocket` and an
+ * IP address as the host; otherwise it returns undefined.
  */
 export function holdPort (host: string, port: number): Disposable | undefined {
   if (!canSharePort || !canBind(host)) return undefined

@@ -20,13 +20,13 @@ export interface LifecycleHost {
   readonly scheduler: Scheduler
   readonly limits: SystemLimits
   readonly onEvent: OnRuntimeEvent
-  /** Begins a turn and returns its time. */
+  /** Begins a turn of the event loop, unless one has begun, and returns the turn's time in monotonic milliseconds. */
   begin(): number
   /** Calls `started` on an actor that has just become `running`. */
   runStarted(cell: Cell): void
   /**
-   * Cancels the timers and requests of an ended incarnation, and fails the requests that were sent to it before
-   * `version` of its placement.
+   * Cancels the timers and requests of an actor that has crashed, stopped or moved. Also fails the requests that were
+   * sent to the actor before its entry in the placement table reached `version`.
    */
   forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
   /** Returns whether `marks` includes every thread that can send to this one. */
@@ -34,14 +34,14 @@ export interface LifecycleHost {
 }
 
 /**
- * An actor that is leaving this thread, and the threads whose end marks have arrived. A mark may arrive before the
- * command to leave.
+ * An actor that is moving away from this thread. `marks` holds the threads that have sent an end mark, which says that
+ * they will send the actor nothing more here. A mark may arrive before the supervisor's command to leave.
  */
 interface Leaving {
   readonly marks: Set<ThreadIndex>
   /**
-   * The placement version since which senders hold their messages. Earlier requests that are still open at the end
-   * fail.
+   * The version of the actor's placement entry at which the move began and senders started to hold back their messages.
+   * Requests sent before that version fail if they have no reply when the actor ends.
    */
   version: number
   finish: (() => void) | undefined
@@ -80,8 +80,8 @@ export class ActorLifecycle {
   }
 
   /**
-   * Ends all actors at once, then closes a limited number at a time. If thousands of logs synced together, each would
-   * exceed its time limit.
+   * Ends message delivery to all actors, then closes a limited number of them at a time. If thousands of logs synced
+   * together, each would exceed its time limit.
    * @param onStopped  called for each actor that has closed
    * @returns whether all actors have closed without an error
    */
@@ -124,8 +124,8 @@ export class ActorLifecycle {
   }
 
   /**
-   * Records a thread's end mark for all leaving actors. A thread that has just connected or disconnected has no earlier
-   * messages in flight.
+   * Records, for every actor that is leaving this thread, that no more messages will come from thread `from`. This is
+   * true of a thread that has just connected or disconnected, because it has no earlier messages in flight.
    */
   markAll (from: ThreadIndex): void {
     for (const id of this.#leaving.keys()) this.mark(id, from)

@@ -116,7 +116,7 @@ export class ActorSystem implements CellHost {
     for (const ends of options.links ?? []) this.connect(ends)
   }
 
-  /** Monotonic milliseconds, one value per turn. */
+  /** The monotonic time in milliseconds at which the current turn of the event loop began. */
   get now (): number {
     return this.#turns.now
   }
@@ -143,9 +143,10 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Like {@link tell}, for an actor of this thread (`message.replyTo`) that waits for the reply and chooses the
-   * correlation itself. Only the network actor does so: its correlations contain the slot of the request, so that the
-   * hot path needs no map. Such an actor must not also ask through its outbox, because the correlations could collide.
+   * Like {@link tell}, but tracks the message as a request of the actor `message.replyTo` on this thread, which has
+   * chosen the correlation itself. Only the network actor does so: it encodes an array index in each correlation, so
+   * that the hot path needs no map. Such an actor must not also ask through its outbox, because the correlations could
+   * collide.
    */
   ask (to: ActorId, message: Request, deadlineMs: number): void {
     this.#begin()
@@ -188,7 +189,7 @@ export class ActorSystem implements CellHost {
     await this.#lifecycle.leave(id)
   }
 
-  /** Tells thread `to`, which `actor` is leaving, that this thread will send it no more messages for that actor. */
+  /** Tells thread `to` that this thread will send it no more messages for `actor`, which is moving away from there. */
   markEnd (actor: ActorId, to: ThreadIndex): void {
     if (to === this.thread) return
     this.#begin()
@@ -213,7 +214,7 @@ export class ActorSystem implements CellHost {
   /** Connects a peer thread or its replacement. Frames in the old rings are never read again. */
   connect (ends: LinkEnds): void {
     this.#links.connect(ends)
-    // A new peer holds its messages for leaving actors from the start, so it needs no end mark.
+    // A new peer thread has never sent to the actors that are leaving, so they need not wait for its end mark.
     this.#lifecycle.markAll(ends.thread)
     this.#doorbell ??= new Doorbell(this.#words, this.#plan, this.#limits.sleepMs)
     this.#begin()
@@ -315,8 +316,9 @@ export class ActorSystem implements CellHost {
   // ---- Routing
 
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
-    // Another thread can begin a move at any time. With two lookups, a request could be held for the next incarnation
-    // and yet fail with the previous one. Its sender would then retry a request that is also carried out.
+    // The target is looked up only once, because another thread can begin to move it at any time. With two lookups, the
+    // request could be recorded for the old incarnation and fail with it, yet be delivered to the new one. Its sender
+    // would then retry a request that is also carried out.
     const place = this.placement.lookup(to)
     if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
       this.#route(to, message, place)
@@ -331,7 +333,7 @@ export class ActorSystem implements CellHost {
     }
     place ??= this.placement.lookup(to)
     const state = stateOf(place)
-    // Replies are never held, because the requests of a moving actor end with its incarnation.
+    // A reply to a moving actor is not held back, because the actor's open requests do not survive the move.
     if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {
       if (!this.#held.push(to, message, this.now)) this.#reject(message, 'moved')
     } else if (state === ActorState.running) {
@@ -426,7 +428,7 @@ export class ActorSystem implements CellHost {
 
   #receive (cell: Cell, message: Message): void {
     this.#receives++
-    // A non-atomic store is enough: the supervisor reads the word only after this thread has been silent for long.
+    // A non-atomic store is enough: the supervisor reads this only to report a thread that has hung or exited.
     this.#words[currentActorWord] = cell.self
     try {
       assert(++this.#turnReceives <= this.#limits.receivesPerTurnMax, 'endless message loop between actors')
@@ -522,8 +524,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Drops the timers, requests and mailbox of an ended incarnation. Tells every thread that requests sent to the actor
-   * before `version` of its placement will get no reply.
+   * Drops the timers, requests and mailbox of an actor that has crashed, stopped or moved. Tells every thread that
+   * requests sent to the actor before its entry in the placement table reached `version` will get no reply.
    */
   #forget (cell: Cell, version: number, reason: Undeliverable['reason']): void {
     this.#timers.cancelAll(cell)

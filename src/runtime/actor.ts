@@ -93,8 +93,8 @@ export interface Actor<M extends Message = Message> {
    */
   followDate?(out: Outbox, now: number): boolean
   /**
-   * Returns false while the actor is working on a reply. A move waits briefly for that. Requests that wait for other
-   * parties need not count, because they can wait on the new thread.
+   * Returns false while the actor is working on a reply. A move to another thread waits briefly until this returns
+   * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.
    */
   idle?(): boolean
   /** Finishes the work in flight, and releases files and memory. Called once, after the last `receive`. */

@@ -126,7 +126,7 @@ export class Asks {
     }
   }
 
-  /** Ends every request to `target` that was sent before its placement reached `version`. */
+  /** Fails every request that was sent to `target` before its entry in the placement table reached `version`. */
   endTarget (target: ActorId, version: number, end: AskEnd): void {
     this.#endAll(slot => this.#targets[slot] === target && isOlderVersion(versionOf(this.#places[slot]!), version), end)
   }

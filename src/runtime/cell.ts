@@ -9,8 +9,8 @@ import { ActorState } from './placement.ts'
 export interface ActorContext {
   readonly self: ActorId
   /**
-   * The number of the actor's incarnation in this process, which rises by one or two each time. Correlations contain
-   * it, so a reply meant for an earlier incarnation matches no open request of this one.
+   * Numbers the instances of this actor in this process, and rises by one or two with each restart or move.
+   * Correlations contain it, so a reply meant for an earlier instance matches no open request of this one.
    */
   readonly incarnation: number
   /** The number of crashes and failed starts since the actor last ran stably. */
@@ -52,7 +52,10 @@ export class Cell implements Outbox {
   readonly mailbox: Mailbox<Message>
   readonly #host: CellHost
   actor: Actor | undefined
-  /** The state as in the placement table, except that it is `moving` only on the thread that the actor leaves. */
+  /**
+   * The actor's state on this thread. It matches the placement table except during a move, when it is `moving` only on
+   * the thread that the actor leaves.
+   */
   state: ActorState = ActorState.starting
   /** Incremented at each crash and stop. Results of effects from an earlier epoch are dropped. */
   effectEpoch = 0

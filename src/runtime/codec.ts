@@ -11,7 +11,10 @@ export const messagePackCode = 0
 /** Higher codes are reserved for the runtime. */
 export const codeMax = 119
 
-/** Payloads of at least this size use pooled buffers. As garbage, every few of them would trigger a full collection. */
+/**
+ * Payloads of at least this size use pooled buffers, because allocating and discarding a few such buffers triggers a
+ * full garbage collection.
+ */
 const reusedBytesMin = 256 * 1024
 const reusedBytesMax = 2 * 1024 * 1024
 const reusedMax = 4

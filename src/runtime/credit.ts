@@ -1,8 +1,9 @@
 /**
- * Credit-based admission control in the network actor. Each target has a pool of credit, counted in requests and in
- * bytes. A connection takes credit from all targets of a request or from none, and stops reading its socket when there
- * is none. The reply returns the credit. The pools therefore bound what waits in mailboxes, rings and append buffers.
- * Replies, disk completions and timers use the capacity that was reserved when their request was admitted.
+ * Credit-based admission control for client requests. Each target actor, such as a partition, has a pool of credit,
+ * counted in requests and in bytes. A connection takes credit from all targets of a request or from none, and stops
+ * reading its socket when there is none. The reply returns the credit. The pools therefore bound what waits in
+ * mailboxes, rings and append buffers. Replies, disk completions and timers use the capacity that was reserved when
+ * their request was admitted.
  *
  * A request without credit waits in the queue of every target it needs. New requests never overtake, so the oldest
  * waiter is first in all its queues and is served as soon as the credit is available. No request starves, and none
@@ -22,7 +23,7 @@ export interface CreditLimits {
 
 export interface CreditWanted {
   readonly target: ActorId
-  /** 0 needs no credit. */
+  /** The size of the request. A request of size 0 needs no credit. */
   readonly bytes: number
 }
 
@@ -74,7 +75,8 @@ export class Credits {
   takeAll (wanted: readonly CreditWanted[]): boolean {
     for (let i = 0; i < wanted.length; i++) {
       if (this.take(wanted[i]!.target, wanted[i]!.bytes)) continue
-      // A request whose batches for one target together exceed the pool would never be admitted piece by piece.
+      // Batches for one target may together exceed its pool, so taking credit for one after the other would never
+      // succeed. Such a request is admitted as a whole when none of its pools is in use.
       while (--i >= 0) this.#return(wanted[i]!)
       return this.#takeOversized(wanted)
     }
@@ -86,7 +88,7 @@ export class Credits {
     if (bytes === 0) return
     const pool = this.#poolOf(target)
     pool.give(bytes)
-    // Adding and deleting an entry for every reply would make the set reallocate every few replies.
+    // Only targets with waiters are added, because an add and a delete per reply would keep reallocating the set.
     if (pool.waiters.length > 0) this.#touched.add(target)
     if (!this.#resuming && this.#touched.size > 0) this.#wake()
   }

@@ -15,7 +15,7 @@ export class Deadline<Out = ReplySink> {
   dueMs = Infinity
   /** The time by which the heap orders the deadline. It is at most `dueMs`. */
   rank = Infinity
-  /** Equal deadlines pass in no particular order. */
+  /** The heap's tie-breaker. It is the same for all deadlines, so equal ones expire in no particular order. */
   readonly id = 0
   /** The index in the heap, or -1 while the deadline is not in it. */
   place = -1
@@ -76,7 +76,7 @@ export class Deadlines<Out = ReplySink> {
 
   /**
    * Notes that the timer has fired. It may fire late, twice, or after it was cancelled.
-   * @returns how late the timer fired
+   * @returns the number of milliseconds by which the timer was late
    */
   fired (now: number): number {
     const lateMs = Math.max(0, now - this.#armedMs)

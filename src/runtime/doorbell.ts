@@ -28,19 +28,20 @@ export class Doorbell {
   /**
    * A pending waitAsync does not keep the event loop alive, so this timer does. It also polls for work in case a
    * notification is ever lost. The timeout of waitAsync is not used, because each such timeout wakes the thread when it
-   * expires, even if a ring has already ended the wait.
+   * expires, even if a notification has already ended the wait.
    */
   readonly #watch: NodeJS.Timeout
   /**
-   * Whether a wait is pending. There is at most one, because notify wakes the oldest waiter and a second would miss it.
+   * Whether an `Atomics.waitAsync` is pending. There is at most one, because a notification ends only the oldest wait.
    */
   #waiterOutstanding = false
   #closed = false
 
   /**
-   * @param onRing  called some time after each ring, and periodically without one; it must lead to another
-   *   {@link sleep}
-   * @param waitMs  the interval at which the thread polls for work even without a ring, so that no wait is unbounded
+   * @param onRing  called some time after another thread rings the doorbell, and also periodically; it must lead to
+   *   another {@link sleep}
+   * @param waitMs  the interval at which the thread polls for work even if it is not woken, so that no wait is
+   *   unbounded
    */
   constructor (words: Int32Array, onRing: () => void, waitMs: number) {
     this.#words = words
@@ -65,7 +66,7 @@ export class Doorbell {
       this.awake()
       return false
     }
-    // The wait from an earlier sleep also receives later rings. If it was already notified, it calls onRing soon.
+    // A wait from an earlier sleep is still pending and serves this one too. If already notified, it calls onRing soon.
     if (this.#waiterOutstanding) return true
     const wait = Atomics.waitAsync(this.#words, bellWord, bell)
     if (!wait.async) {

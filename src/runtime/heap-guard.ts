@@ -7,8 +7,8 @@ import { getHeapStatistics } from 'node:v8'
 
 const everyMs = 20
 /**
- * V8 collects before a heap has grown halfway from its live size to the limit, so a heap above this share is mostly
- * live.
+ * The share of the heap limit above which the thread is ended. V8 collects before a heap has grown halfway from its
+ * live size to the limit, so a heap this full holds mostly live objects, not garbage.
  */
 const shareMax = 0.8
 

@@ -39,7 +39,7 @@ export class HeldMessages {
     return this.#queues.size === 0
   }
 
-  /** Whether a later message must queue up behind earlier ones. */
+  /** Whether messages are held for actor `to`, so that a new one must queue behind them to keep the order. */
   has (to: ActorId): boolean {
     return this.#queues.has(to)
   }

@@ -19,14 +19,14 @@ export interface LinkEnds {
   readonly thread: ThreadIndex
   readonly outgoing: SharedArrayBuffer
   readonly incoming: SharedArrayBuffer
-  /** The peer's words, for its mail flag and its doorbell. */
+  /** The peer thread's shared flags, through which this thread announces new frames and wakes the peer. */
   readonly peer: SharedArrayBuffer
 }
 
 export interface LinkLimits {
   /** The size of the largest message that may cross threads, which also bounds the reassembly buffer. */
   readonly messageBytesMax: number
-  /** The bytes that may wait for a full ring before requests and plain tells are rejected. */
+  /** Requests and one-way messages are rejected while more than this many bytes wait for space in the outgoing ring. */
   readonly waitingBytesMax: number
 }
 
@@ -94,7 +94,8 @@ export class Link {
 
   /**
    * Writes a message into the outgoing ring, or queues it behind the frames that are already waiting.
-   * @param reserved  capacity was reserved when the message's request was admitted, so `waitingBytesMax` does not apply
+   * @param reserved  true to ignore `waitingBytesMax`, for system messages and for replies, whose capacity was reserved
+   *   when their request was admitted
    * @returns false if the message was rejected because the queue is full, or because it is too large to cross threads
    */
   send (to: ActorId, message: Message, reserved: boolean): boolean {
@@ -186,14 +187,14 @@ export class Link {
   }
 
   /**
-   * Returns whether the first waiting frame now fits into the ring. If not, the peer rings the doorbell when it frees
-   * space. Call it after setting 'sleeping'.
+   * Returns whether a queued frame now fits into the outgoing ring. If it does not fit, the peer wakes this thread when
+   * it frees space. Call it only after this thread has set its 'sleeping' flag.
    */
   canGoOn (): boolean {
     const frame = this.#waiting.peek()
     if (frame === undefined) return false
-    // This must not happen earlier: the peer rings once per request for space, and a thread that is awake misses the
-    // ring.
+    // Space is requested only after 'sleeping' is set: the peer tries to wake this thread once per request, and that
+    // attempt is lost if the thread still counts as awake.
     this.#writer.wantSpace()
     return this.#writer.hasCapacity(this.#nextPieceBytes(frame))
   }
@@ -215,8 +216,8 @@ export class Link {
   }
 
   /**
-   * Publishes the frames and then sets the mail flag, so that a peer which has just cleared the flag finds it set
-   * again.
+   * Publishes the frames and then sets the peer's mail flag, which tells it to poll its rings. In the opposite order,
+   * the peer could clear the flag before the frames are visible, and miss them.
    */
   #publishWritten (): void {
     if (!this.#writer.publish()) return

@@ -50,7 +50,10 @@ export class Links {
     this.#sending = this.#sending.filter(link => link.thread !== thread)
   }
 
-  /** Returns whether a peer has published frames, or freed space for waiting ones. Called after setting 'sleeping'. */
+  /**
+   * Returns whether a peer has published frames to this thread, or has freed ring space for a frame that waits to be
+   * sent. Call it only after this thread has set its 'sleeping' flag.
+   */
   hasWork (): boolean {
     return Atomics.load(this.#words, mailWord) === 1 || this.#sending.some(link => link.canGoOn())
   }
@@ -69,7 +72,7 @@ export class Links {
     return this.#links.reduce((sum, link) => sum + (link === undefined ? 0 : count(link)), 0)
   }
 
-  /** Sends a system message to every peer, using reserved capacity. */
+  /** Sends a system message to every peer thread, ignoring the limit on bytes that wait for a full ring. */
   broadcast (to: ActorId, message: Message): void {
     for (const link of this.#links) link?.send(to, message, true)
   }

@@ -1,4 +1,4 @@
-/** The shared memory between the threads: words for each, and a ring for each ordered pair. */
+/** The shared memory between the threads: flags and counters for each thread, and a ring for each ordered pair. */
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { LinkEnds } from './link.ts'
 import { createRing } from './ring.ts'
@@ -22,8 +22,8 @@ export class RingMesh {
   }
 
   /**
-   * Gives a thread new words, and new rings to and from all other threads. The old ones are never read again, so
-   * leftover frames and late writes of a dying thread are harmless.
+   * Gives a thread new shared flags and counters, and new rings to and from all other threads. The old ones are never
+   * read again, so leftover frames and late writes of a dying thread are harmless.
    */
   renew (thread: ThreadIndex): void {
     const { threads } = this.#options

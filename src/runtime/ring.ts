@@ -84,7 +84,7 @@ export class RingWriter {
     this.#head = Atomics.load(this.#words, headWord)
   }
 
-  /** Bytes written and not yet visible to the consumer. */
+  /** The number of bytes that are written but not yet visible to the consumer. */
   get unpublishedBytes (): number {
     return (this.#tail - this.#published) | 0
   }
@@ -157,7 +157,7 @@ export class RingReader {
   readonly capacity: number
   /** Where the payload starts in {@link memory}. */
   offset = 0
-  /** Bytes of the payload. */
+  /** The size of the payload in bytes. */
   length = 0
   tag = 0
   readonly #words: Int32Array
@@ -205,7 +205,7 @@ export class RingReader {
     return this.#head !== this.#tail || this.#head !== Atomics.load(this.#words, tailWord)
   }
 
-  /** The bytes that were read but not yet released. */
+  /** The number of bytes that were read but not yet released to the producer. */
   get unreleasedBytes (): number {
     return (this.#head - this.#released) | 0
   }

@@ -10,7 +10,8 @@ export interface Scheduler {
 }
 
 /**
- * Longer delays would overflow Node's timers and fire at once. Callers check their deadline and set the timer again.
+ * The longest delay passed to `setTimeout`, which fires immediately if its delay overflows. A timer with a longer delay
+ * therefore fires early, and its caller checks the deadline and sets the timer again.
  */
 const delayMsMax = 1_000_000_000
 

@@ -1,4 +1,4 @@
-/** A few slots that all threads share, to limit work of which the process may do only so much at a time. */
+/** Creates a semaphore with `count` slots that all threads share, to limit concurrent work across the process. */
 
 export function createSharedSlots (count: number): SharedArrayBuffer {
   return new SharedArrayBuffer(count * 4)

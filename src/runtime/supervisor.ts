@@ -25,7 +25,7 @@ export const supervisorDefaults = {
    */
   ringBytes: 1 << 20,
   ringFirstSequence: 0,
-  /** A thread whose beat stops for this long is terminated. */
+  /** A thread is terminated if its heartbeat counter, which its event loop increments, stands still for this long. */
   silentMs: 5000,
   /** Above this resident size, the process's memory is reported and silent threads are terminated four times sooner. */
   rssBytesMax: Infinity,
@@ -42,11 +42,14 @@ export const supervisorDefaults = {
   startMs: 600_000,
   /** The timeout for an actor to leave a thread. If it expires, the thread is terminated. */
   leaveMs: 30_000,
-  /** The timeout for the first step of shutdown. The second step is abandoned when no actor closes for this long. */
+  /**
+   * The timeout for the first step of shutdown, which completes the requests in flight. The second step, which closes
+   * the actors, is abandoned when no actor closes for this long.
+   */
   closeMs: 8000,
   restartFirstMs: 50,
   restartMsMax: 5000,
-  /** A thread that ran this long has recovered. */
+  /** After a thread has run this long, its next crash counts as the first for the back-off and the restart limit. */
   restartStableMs: 60_000,
   restartAttemptsMax: 20
 }
@@ -82,7 +85,7 @@ interface Placed {
   ending: boolean
 }
 
-/** The state of one thread index, which successive workers fill. */
+/** The state of one thread index. It outlives the worker, which is replaced after a crash. */
 interface Slot {
   readonly index: ThreadIndex
   thread: Thread | undefined
@@ -155,7 +158,7 @@ export class Supervisor implements Placer {
       try {
         await this.#startActor(placed)
       } catch (error) {
-        // The actor may still be starting.
+        // After a timeout the actor may still be starting on its thread, so it is stopped there.
         await this.#endActor(placed).catch(() => {})
         throw error
       }
@@ -206,7 +209,8 @@ export class Supervisor implements Placer {
   }
 
   /**
-   * Shuts down in two steps: first all threads drain, then all close. Threads that make no progress are terminated.
+   * Shuts down in two steps: all threads complete their requests in flight, then all close their actors. Threads that
+   * make no progress are terminated.
    * @returns whether all actors have closed without an error
    */
   async close (): Promise<boolean> {
@@ -390,7 +394,7 @@ export class Supervisor implements Placer {
     this.#spawn(slot)
     const { thread } = slot
     const connected = this.#slots.map(async other => {
-      // A call to a starting thread waits until it listens. A dead thread gets the rings when it is replaced.
+      // A thread that is still starting handles this call later. A dead thread gets the rings when it is replaced.
       if (other !== slot && other.thread !== undefined) {
         await other.thread.call(
           this.#options.openMs,
@@ -454,8 +458,8 @@ export class Supervisor implements Placer {
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
     const marked = this.#slots.map(async ({ index, thread }) => {
-      // A starting thread may be connected already, so its mark is needed too. The mark of a thread that dies is not
-      // needed, because the old thread learns of the death.
+      // A thread that is still starting may already have rings to the old thread, so it must send an end mark too.
+      // Failures are ignored, because the old thread does not wait for the mark of a thread that has died.
       if (thread !== undefined && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }
@@ -480,8 +484,9 @@ export class Supervisor implements Placer {
       if (!given) actors[thread]!++
       if (family !== undefined && spec.family === family) relatives[thread]!++
     }
-    // A busy thread counts up to double. Idle actors count like busy ones, so this measure alone could put a whole
-    // topic on one thread.
+    // The load is the number of actors, weighted up to double by the thread's utilization. It counts idle actors like
+    // busy ones and could put a whole topic on one thread, so it only breaks ties between the threads with the fewest
+    // actors of this family.
     const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
       relatives[a.index]! - relatives[b.index]! || load(a) - load(b)

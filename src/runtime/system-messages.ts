@@ -7,7 +7,10 @@ import { ActorState } from './placement.ts'
 /** The address of the actor system itself. No actor has this id. */
 export const systemId = 0xffffff as ActorId
 
-/** Announces that requests sent to the actor before `version` of its placement will get no reply. */
+/**
+ * Announces that an actor has crashed, stopped or moved. Requests that were sent to it before its entry in the
+ * placement table reached `version` will get no reply.
+ */
 export interface ActorDown extends Message {
   readonly kind: 'actor-down'
   readonly actor: ActorId

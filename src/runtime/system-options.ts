@@ -11,7 +11,7 @@ export const systemLimits = {
   mailboxRequestsMax: 8192,
   /**
    * The capacity of a mailbox. The margin above `mailboxRequestsMax` is for replies, effect results and timers, which
-   * were admitted together with their cause.
+   * belong to work that was already accepted.
    */
   mailboxMax: 65_536,
   timersMax: 131_072,
@@ -19,15 +19,15 @@ export const systemLimits = {
   /** The maximum number of receives in one turn. More than this indicates an endless message loop. */
   receivesPerTurnMax: 1_000_000,
   /**
-   * The maximum number of turn-end rounds per turn. An actor that requests a turn end during one round gets it in the
-   * next round.
+   * How many times per turn `turn-end` messages are delivered, at most. An actor that requests one during a delivery
+   * round gets it in the next round.
    */
   turnEndRoundsMax: 4,
   /** The maximum number of failed requests that are remembered in order to drop their late replies. */
   lateRepliesMax: 4096,
   heldBytesMax: 4 << 20,
   heldMs: 5000,
-  /** The longest sleep of a thread with rings. A doorbell ends the sleep sooner. */
+  /** The longest time that an idle thread sleeps before it polls its rings. Another thread can wake it sooner. */
   sleepMs: 1000,
   messageBytesMax: 128 << 20,
   waitingBytesMax: 24 << 20,
@@ -35,7 +35,10 @@ export const systemLimits = {
   restartMsMax: 5000,
   /** An actor that ran this long has recovered: its next crash counts as the first. */
   restartStableMs: 60_000,
-  /** At 5 s per attempt this lasts for days, because a full disk may take that long to get free space again. */
+  /**
+   * An actor is given up after this many consecutive crashes or failed starts. At 5 s per attempt that takes days,
+   * which leaves time to free space on a full disk.
+   */
   restartAttemptsMax: 100_000,
   /** A thread counts as busy when the gap between its turns is at most this long. */
   restMs: 0.1,
@@ -52,7 +55,7 @@ export interface ActorSystemOptions {
   readonly placement?: Placement
   readonly codecs?: Codecs
   readonly scheduler?: Scheduler
-  /** This thread's shared words. They are needed only if other threads wake or watch this one. */
+  /** This thread's shared flags and counters. They are needed only if other threads wake or watch this one. */
   readonly words?: SharedArrayBuffer
   readonly links?: readonly LinkEnds[]
   readonly limits?: Partial<SystemLimits>

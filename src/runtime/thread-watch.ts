@@ -27,7 +27,7 @@ export class ThreadWatch {
   readonly #options: ThreadWatchOptions
   readonly #checkIntervalMs: number
   readonly #timer: NodeJS.Timeout
-  /** The last beat seen of each thread, and the time since which it is unchanged. */
+  /** The last value seen of each thread's heartbeat counter, and the time at which that value was first seen. */
   #seen = new Map<Thread, { beat: number, since: number }>()
   #checkedAt = systemClock.monotonicMs()
   #memoryHigh = false

@@ -1,6 +1,6 @@
 /**
- * The words that one thread shares with all others: its doorbell, and the values that the supervisor watches. The
- * doorbell's words each have a cache line of their own.
+ * The indexes of the 32-bit words that one thread shares with all others: the doorbell by which they wake it, and the
+ * values that the supervisor watches. The doorbell's words each have a cache line of their own.
  */
 
 /** The value that a sleeping thread waits on. Any other thread rings the bell by incrementing it. */
@@ -9,7 +9,7 @@ export const bellWord = 0
 export const sleepingWord = 32
 /** 1 when a ring may hold frames for the thread. Publishers set it, and the owner clears it before polling. */
 export const mailWord = 48
-/** The beat, which the owner increments as long as its event loop runs. */
+/** The heartbeat counter, which the thread increments periodically as long as its event loop runs. */
 export const beatWord = 64
 /**
  * The actor whose `receive` is running or ran last, or -1. The owner writes it without a fence, so it is only for logs.

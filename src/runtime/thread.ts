@@ -89,7 +89,10 @@ export class Thread {
   readonly #worker: Worker
   readonly #control: RemoteControl
   readonly #words: Int32Array
-  /** The callbacks that fail the calls in flight. Racing each call against one promise would retain every race. */
+  /**
+   * The callbacks that fail the calls in flight when the worker exits. A `Promise.race` of each call against `exited`
+   * would leak, because that long-lived promise would retain every race.
+   */
   readonly #callsInFlight = new Set<(error: Error) => void>()
   #gone = false
   #error: Error | undefined

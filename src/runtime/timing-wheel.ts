@@ -34,14 +34,15 @@ const ringMask = ringSlots - 1
 const wordsPerRing = ringSlots / 32
 
 /**
- * The head of the list of entries that have no slot yet. Lower places are the heads of slots, and higher ones entries.
+ * The array index of the head of the list of entries that have no slot yet. Lower indexes hold the list heads of the
+ * slots, and higher ones hold entries.
  */
 const loose = widths.length * ringSlots
 const placesMin = 4096
 const placeBytes = 22
-/** The wheel shrinks when it has this many places for each that is in use. */
+/** The wheel may shrink when its arrays are more than this many times as long as the part in use. */
 const sparseRatio = 4
-/** Means "no place", and marks free places in `#previous`. */
+/** The null array index. In `#previous` it also marks an element as unused. */
 const free = -1
 const ownerMax = 0xffff
 
@@ -65,7 +66,7 @@ export class TimingWheel {
   #rows = new Uint32Array(0)
   #owners = new Uint16Array(0)
   #firstFree = free
-  /** Places from this index on were never used. */
+  /** Array elements from this index on were never used. */
   #used = 0
   #count = 0
   /** One bit for each occupied slot. */
@@ -79,7 +80,7 @@ export class TimingWheel {
    * remain.
    */
   #position = 0
-  /** The exclusive time up to which each ring reaches from `#position`. */
+  /** For each level, the exclusive end of the time range that its ring currently covers. */
   readonly #ends = new Float64Array(widths.length)
 
   /** @param now  whole milliseconds, on the clock that will be passed to {@link advance} */
@@ -136,8 +137,8 @@ export class TimingWheel {
   }
 
   /**
-   * Removes the entries of departed owners. One call scans at most `max` places, starting at `from`.
-   * @returns the place at which to continue, or 0 if the scan is complete
+   * Removes the entries whose owner `isGone`. One call scans at most `max` array elements, starting at index `from`.
+   * @returns the `from` for the next call, or 0 if the scan is complete
    */
   removeOf (isGone: (owner: number) => boolean, from: number, max: number): number {
     const start = Math.max(from, loose + 1)
@@ -153,8 +154,8 @@ export class TimingWheel {
   }
 
   /**
-   * Frees memory if few places are in use, as when some entries outlive a burst. This invalidates all handles and the
-   * scan position of {@link removeOf}.
+   * Frees memory if the arrays are mostly unused, as when a few entries outlive a burst. This invalidates all handles
+   * and the scan position of {@link removeOf}.
    * @param max  the wheel does not shrink if it has more entries than this
    */
   shrink (max: number): void {
@@ -375,7 +376,7 @@ export class TimingWheel {
   }
 }
 
-/** The place of a slot by its level and its number there. */
+/** Returns the array index of a slot's list head, given the slot's level and its number counted from time 0. */
 function slotOf (level: number, number: number): number {
   return level * ringSlots + (number & ringMask)
 }

@@ -35,7 +35,7 @@ export class Turns {
     this.#now = scheduler.clock.monotonicMs()
   }
 
-  /** Monotonic milliseconds, one value per turn. */
+  /** The monotonic time in milliseconds at which the current turn of the event loop began. */
   get now (): number {
     return this.#now
   }

@@ -22,10 +22,13 @@ import { writeResponse, yamlResponse } from './write-response.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64
-/** The longest wait of one claim. For a longer wait the claim is sent again, and goes to the end of the queue. */
+/**
+ * The longest that one request for a job waits at the leader. For a longer reserve the request is sent again, and goes
+ * to the end of the leader's queue.
+ */
 const claimMsMax = 300_000
 
-/** The most tubes that a client may watch. Each claim lists all of them. */
+/** The most tubes that a client may watch. Each request for a job lists all of them. */
 const watchedMax = 1000
 /** The most tubes in the response to `list-tubes`. */
 const tubesMax = 1_000_000
@@ -56,7 +59,7 @@ export class Client implements JobRequester {
   readonly #queue = new ResponseQueue(commandsMax)
   readonly #reservations = new Reservations()
   #used = defaultTube
-  /** The array is replaced, never mutated, because claims in flight refer to it. */
+  /** The watched tubes. The array is replaced, never mutated, because requests in flight refer to it. */
   #watched = initiallyWatched
   /** The kinds of all commands that began since the last time no command was in flight. */
   #kinds = 0
@@ -99,7 +102,7 @@ export class Client implements JobRequester {
   /**
    * Releases the jobs of a client that has disconnected. Its commands in flight still complete, and any job that they
    * reserve is released too.
-   * @param isShutdown  whether the broker is stopping; the jobs then get their attempts back
+   * @param isShutdown  whether the broker is stopping; the interrupted reservations then do not count as attempts
    */
   leave (isShutdown = false): void {
     if (this.#hasLeft) return
@@ -275,8 +278,8 @@ export class Client implements JobRequester {
   }
 
   /**
-   * Sends a claim, for which the leader waits until a job is ready. The wait is limited so that it ends before one of
-   * the client's reservations is about to expire.
+   * Asks the leader for a job, and lets it wait until one is ready. The wait ends a second before one of the client's
+   * reservations expires, so that the client can get `DEADLINE_SOON`.
    */
   #claim (part: number, { token, endsMs }: OpenCommand): void {
     const { port } = this.#host
@@ -556,5 +559,5 @@ export class Client implements JobRequester {
 
 const isReserve = (name: Command['name']): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (name: Command['name']): boolean => isReserve(name) || name === 'reserve-job'
-/** The requester for requests whose reply is not needed. Unlike a notice, such a request is retried. */
+/** The requester for requests whose reply is not needed. Unlike a message sent with `tell`, they are retried. */
 const ignoreReply: JobRequester = { onReply: () => {} }

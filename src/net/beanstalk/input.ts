@@ -20,7 +20,10 @@ const lineBytesMax = 224
 const keptBytesMax = 64 * 1024
 /** The length of the CRLF that ends a line or a body. */
 const endBytes = 2
-/** A partial body smaller than this stays outside the pool, so a client that only announces a job blocks no other. */
+/**
+ * A partial body takes no pool memory until this many bytes of it have arrived, so a client that only announces a job
+ * cannot block others.
+ */
 const stubBytes = 4096
 
 /**

@@ -27,15 +27,18 @@ import { type Reply, type Undeliverable, undeliverable } from '../../runtime/act
 const makeTopicMs = 5000
 /** The pause between two attempts to create the topic. */
 const makeTopicPauseMs = 1000
-/** A leader replies at once or after one disk write, so one that takes longer than this is considered gone. */
+/**
+ * Apart from waiting for a job, a leader needs at most one disk write to reply. One that takes this much longer than
+ * the requested wait is considered gone.
+ */
 const responseMsMax = 30_000
 const retryPauseMs = 50
 const heldMs = 1000
 /** How long a request is retried, counted from its first rejection. */
 const retryMsMax = 10_000
 /**
- * How often the term is checked while requests are in flight to another broker. A leader that hands over responds
- * within this time.
+ * How often the leader's term is checked while requests are in flight to another broker. Requests to a former leader
+ * are given up one check after the change is seen, so a leader that hands over has this long to respond.
  */
 const watchMs = 250
 
@@ -57,7 +60,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   readonly #remote = new NumberMap<JobAttempt>()
   readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
   #isWatching = false
-  /** The term at the last check, and the term before which no request is in flight any more. */
+  /** `#watchedTerm` is the leader's term at the last check. Requests of terms below `#movedTerm` have been given up. */
   #watchedTerm = 0
   #movedTerm = 0
   #attempts = 0
@@ -107,7 +110,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     const addressed = addressTo(leader, this.#gateway.links, request, responseMs)
     attempt.term = this.#term
     const correlation = this.#gateway.request(attempt, 0, addressed.target, addressed.request, 0, responseMs)
-    // The response may have come already.
+    // Only requests that are in flight to another broker are tracked. Term 0 means that the response has already come.
     if (typeof leader === 'number' || attempt.term === 0) return true
     attempt.correlation = correlation
     this.#remote.set(correlation, attempt)
@@ -252,7 +255,7 @@ class JobAttempt implements Requester {
 
   #retry (): void {
     const { now } = this.#jobs
-    // If a leader held the request for a while, this is a new leader change, which gets the full retry period.
+    // A rejection that comes long after the send indicates a new leader change, so the retry period starts again.
     if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + retryMsMax
     if (now < this.#endMs) this.#jobs.retry(this)
     else this.#requester.onReply(this.#part, undefined)

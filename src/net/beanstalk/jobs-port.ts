@@ -28,9 +28,12 @@ export interface JobsPort {
    * @param waitMs  how long the leader may wait before it replies
    */
   ask(requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void
-  /** Sends a notice to the leader, if there is one. Later leaders get the last `use-tubes` before any request. */
+  /**
+   * Sends a one-way message to the leader, if there is one. The latest `use-tubes` is also sent to each new leader,
+   * ahead of any request.
+   */
   tell(notice: JobNotice): void
-  /** Returns an unused token. */
+  /** Returns an unused token, the number by which the leader identifies a reserve and the jobs that it gets. */
   nextToken(): number
   /** As {@link Gateway.flushAtTurnEnd}. */
   flushAtTurnEnd(session: Flushable): void

@@ -26,8 +26,8 @@ import { TubeReferences } from './tube-references.ts'
  */
 const sharedReadBytes = 68 * 1024
 /**
- * The limit of the backlog, as a multiple of the memory for bodies. Each client that gets no memory for its body keeps
- * one read in the backlog. Clients that do not fit into the backlog are disconnected.
+ * The limit for received but unhandled input, as a multiple of the memory for job bodies. Each client that waits for
+ * such memory buffers one socket read. A client whose input would exceed the limit is disconnected.
  */
 const backlogShare = 4
 /** `stats` shows only the commands that beanstalkd's own statistics have, which come first. */

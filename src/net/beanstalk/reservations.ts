@@ -54,7 +54,7 @@ export class Reservations {
   /** Returns how long the client can wait for another job before a reservation nears its end; 0 or less for no wait. */
   waitMs (now: number): number {
     if (this.#byId.size === 0) this.#soonestMs = Infinity
-    // The lower bound is usually far enough away, so it is recomputed only when it is near.
+    // `#soonestMs` is only a lower bound. The exact value takes a scan, so it is computed only when the bound is near.
     else if (this.#soonestMs - marginMs <= now) {
       this.#soonestMs = Infinity
       for (const { endsMs } of this.#byId.values()) {

@@ -59,7 +59,7 @@ export class ResponseQueue {
     else this.at(this.open()).response = response
   }
 
-  /** Returns the buffer to write a command's response into. {@link close} must follow at once. */
+  /** Returns the buffer to write a command's response into. Call {@link close} before writing any other response. */
   write (part: number): ResponseText {
     return part === this.#first ? this.text : scratch
   }

@@ -4,7 +4,10 @@
  */
 import type { JobsPort } from './jobs-port.ts'
 
-/** Limits the rate of updates, whose cost grows with the tubes: at most this many tubes are sent per millisecond. */
+/**
+ * Limits the rate of updates to the leader. Each update lists all tubes, so updates are spaced to send at most this
+ * many tubes per millisecond on average.
+ */
 const tubesPerMs = 16
 /** The most tubes that all clients of the thread together may refer to. */
 const tubesMax = 100_000

@@ -150,7 +150,8 @@ function partitionLine (partition: PartitionImage, index: number): PartitionLine
 }
 
 /**
- * Returns the number of message group slots in each partition, for the topics that have slots.
+ * Returns, for each topic with ordered messages, how many of its slots belong to each partition. A slot is a hash
+ * bucket of message groups.
  * @param topicsMax  the most topics to return
  */
 export function orderedSlots (topics: Iterable<TopicImage>, topicsMax: number): Map<string, number[]> {

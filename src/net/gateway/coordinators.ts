@@ -66,9 +66,10 @@ export class Coordinators {
   }
 
   /**
-   * Whether this broker's in-memory coordinator serves all groups. While the topic is closed, it must not do so after a
-   * restart, because the topic may already have offsets that the memory lacks. Nor may it while the broker is cut off,
-   * because the broker cannot know when the others stop waiting for it and recreate the topic.
+   * Whether this broker coordinates all groups in memory. While the groups are being migrated into their topic, a
+   * broker that has restarted must not do so, because the topic may already have offsets that the memory lacks. Nor may
+   * a broker that is fenced or knows no controller, because it cannot know when the others stop waiting for it and
+   * recreate the topic.
    */
   get #runsAll (): boolean {
     const { cluster, firstLevel } = this.#metadata

@@ -34,9 +34,12 @@ import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
 const sweepMs = 5000
-/** The limit for all partitions together. It is below the amount that a link to another thread may buffer. */
+/**
+ * The most bytes of batches that this thread may have in flight to all partitions together. It is below the amount that
+ * a link to another thread may buffer.
+ */
 const bytesInFlightMax = 16 * 1024 * 1024
-/** One client frame can turn into this many requests, so a frame is admitted only with this much free capacity. */
+/** The number of free slots for actor requests that a client request needs to be admitted, as it can fan out widely. */
 const requestsPerFrame = 2048
 
 export interface GatewayOptions {
@@ -46,9 +49,12 @@ export interface GatewayOptions {
   readonly controller: ActorId
   /** The coordinator that keeps all groups in memory, see {@link Coordinators}. */
   readonly groups: ActorId
-  /** This thread's links to other brokers. A single broker has none, and sends nothing there. */
+  /** The actor that holds this thread's connections to other brokers. A standalone broker never sends to it. */
   readonly links: ActorId
-  /** Sockets call in from outside any actor, so messages go through the system, which may deliver them at once. */
+  /**
+   * The actor system. Socket callbacks run outside any actor, so they send through it instead of an outbox, and a
+   * message may be delivered before the call returns.
+   */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
 }
@@ -59,7 +65,7 @@ export interface ProtocolServer {
   sweep(elapsedMs: number): void
   /** Called at the end of a turn, after the sessions were flushed. */
   turnEnded?(): void
-  /** Called while the metadata still has the topic. */
+  /** Called when a topic is deleted, just before it is removed from this thread's metadata. */
   topicDeleted?(id: TopicId): void
   /** Closes all connections, because the actor ends. */
   end(): void
@@ -73,7 +79,7 @@ export interface Flushable {
 /** A session whose next request may have to wait for credit or capacity. */
 export interface Waiter {
   readonly connection: Pick<Connection, 'resume'>
-  /** Set by the gateway until it resumes the connection. */
+  /** True from when the gateway makes the session wait until it resumes the connection. */
   waitsToBegin: boolean
 }
 
@@ -112,7 +118,7 @@ export class Gateway implements Actor {
   #out!: Outbox
   #dirty: Flushable[] = []
   #spare: Flushable[] = []
-  /** The bytes of this thread's batches that have no response yet, in rings, overflow lists and append memory. */
+  /** The total size of the batches that this thread has sent to partitions and that have no response yet. */
   #bytesInFlight = 0
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
@@ -250,7 +256,7 @@ export class Gateway implements Actor {
     return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
   }
 
-  /** Takes credit for a request to one actor. */
+  /** Takes credit for a request of `bytes` to one actor. Returns false if the session must wait until it is resumed. */
   admit (target: ActorId, bytes: number, waiter: Waiter): boolean {
     if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
     if (!this.#credits.take(target, bytes)) return this.#waitForCredit([{ target, bytes }], waiter)
@@ -287,7 +293,7 @@ export class Gateway implements Actor {
     return false
   }
 
-  /** A session waits only once at a time, even if something else resumes its connection meanwhile. */
+  /** Queues the session for credit, unless it is already waiting because something else resumed it in the meantime. */
   #waitForCredit (wanted: readonly CreditWanted[], waiter: Waiter): false {
     if (!waiter.waitsToBegin) {
       waiter.waitsToBegin = true

@@ -24,7 +24,10 @@ export class MetadataCache {
   #cluster = emptyCluster
   #live: readonly BrokerImage[] = []
   #firstLevel = 0
-  /** A monotonic time: the cache has all changes committed before it, unless the controller could not confirm that. */
+  /**
+   * The monotonic time of the last refresh from the controller. The cache has all changes committed before that time,
+   * unless the controller was unable to confirm that its own metadata was current.
+   */
   currentAtMs = -Infinity
   /** False until the controller has sent the first image. Until then, a topic missing from the cache may exist. */
   ready = false
@@ -74,7 +77,7 @@ export class MetadataCache {
     return this.#cluster
   }
 
-  /** The feature level that the cluster had when the first image came. */
+  /** The cluster's feature level in the first metadata that this cache received. */
   get firstLevel (): number {
     return this.#firstLevel
   }
@@ -125,6 +128,6 @@ export function seemsEmpty (topic: TopicImage | undefined, index: number): boole
 /** Returns the error for a partition that is missing or internal. @param byId  whether the client used a topic id */
 export function noPartition (topic: TopicImage | undefined, byId: boolean): ErrorCode {
   if (topic === undefined) return byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  // On this error every client stops retrying and reports which topic it may not use.
+  // On an authorization error, every client stops retrying and reports which topic it may not use.
   return isInternal(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

@@ -4,7 +4,7 @@ import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../b
 import type { MetadataCache } from './metadata-cache.ts'
 import type { ActorRequest } from './actor-request.ts'
 
-/** An actor of this broker, or a replica on another one. */
+/** The address of a partition's leader: its actor if it is on this broker, or else its broker and Raft group. */
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }
 
 /** Returns undefined if the partition has no leader or does not exist. */

@@ -45,7 +45,7 @@ export class RequestsInFlight {
   readonly #settled: (target: ActorId, bytes: number) => void
 
   /**
-   * @param incarnation  the gateway's incarnation; its low bits differ from those of the next few
+   * @param incarnation  the number of this instance of the gateway; its low three bits tell it from recent instances
    * @param settled      called when a request is no longer in flight, to return its credit
    */
   constructor (incarnation: number, settled: (target: ActorId, bytes: number) => void) {

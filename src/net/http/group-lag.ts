@@ -14,7 +14,7 @@ import { partitionRanges, type PartitionRange, type WantedPartition } from './pa
 
 /** The longest wait for one coordinator. */
 const coordinatorMsMax = 1000
-/** The longest wait in total. The metrics page is needed most when something hangs. */
+/** The time limit for reading the lag of all groups. The metrics page must still load when part of the broker hangs. */
 const readMsMax = 3000
 
 interface CommittedTopic {
@@ -27,7 +27,7 @@ export class GroupLagReader {
   readonly #partitionsMax: number
   #reading: Promise<GroupLags> | undefined
 
-  /** @param partitionsMax  the limit for all groups together; groups beyond it are omitted */
+  /** @param partitionsMax  the most partitions to report for all groups together; further groups are omitted */
   constructor (gateway: Gateway, partitionsMax: number) {
     this.#gateway = gateway
     this.#partitionsMax = partitionsMax

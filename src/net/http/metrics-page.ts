@@ -23,8 +23,8 @@ export interface BrokerFacts {
   /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
   /**
-   * The message group slots by topic and partition. Only the active controller reports them, because all brokers have
-   * the same numbers.
+   * For each topic with ordered messages, the number of slots (hash buckets of message groups) in each partition. Only
+   * the active controller reports them, because all brokers have the same numbers.
    */
   readonly slots: ReadonlyMap<string, readonly number[]>
   /** The lag of the consumer groups that this broker coordinates; undefined if it is unavailable or disabled. */

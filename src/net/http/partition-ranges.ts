@@ -26,7 +26,7 @@ const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.par
 type Offsets = Map<PartitionImage, number>
 type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets>
 
-/** The number of partitions queried at once on each broker, so that its threads can serve clients in between. */
+/** The most partitions in one query to a broker. The limit lets its threads serve clients between queries. */
 const chunk = 250
 /** The longest wait for a leader. */
 const silenceMsMax = 1000

@@ -5,10 +5,10 @@ import type { ShownTubes } from './tube-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { leaderOf } from '../gateway/partition-leaders.ts'
 
-/** The longest wait for the leader. The metrics page is needed most when something hangs. */
+/** The longest wait for the job queue's leader. The metrics page must still load when part of the broker hangs. */
 const responseMsMax = 1000
 
-/** Returns undefined if another broker leads the queue, or if its leader does not respond. */
+/** Returns undefined if `limit` is 0, if this broker does not lead the job queue, or if the request fails. */
 export async function readTubes (gateway: Gateway, limit: number): Promise<ShownTubes | undefined> {
   const { metadata } = gateway
   const leader = leaderOf(metadata, metadata.byName(jobsTopic.name), 0)

@@ -75,7 +75,7 @@ export class ClientConnections {
     return count
   }
 
-  /** @param thread  see {@link Session.thread} */
+  /** @param thread  set if the client connected to this thread's own port instead of the broker's shared port */
   accept (handle: unknown, remote: string, now: number, thread: ThreadAddresses | undefined): void {
     const rejection = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote)

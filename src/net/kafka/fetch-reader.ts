@@ -4,7 +4,7 @@ import type { Fetched, ListedOffset } from '../../actors/partition/messages.ts'
 type ReadPlan = NonNullable<Fetched['plan']>
 type TimestampPlan = NonNullable<ListedOffset['plan']>
 
-/** Lent memory. `bytes` does not change until `release`, which must be called exactly once. */
+/** A buffer lent by the reader. `bytes` does not change until `release`, which must be called exactly once. */
 export interface ReadLease {
   readonly bytes: Uint8Array
   release(): void

@@ -23,7 +23,10 @@ export interface FetchTarget {
   leaderEpoch: number
   /** The leader epoch of the last record that the client has; -1 if the client does not send it. */
   lastFetchedEpoch: number
-  /** The offsets last sent to the client; -1 before the first response. Unchanged partitions are omitted. */
+  /**
+   * The offsets last sent to the client; -1 before the first response. An incremental response omits a partition that
+   * has no records and the same offsets.
+   */
   sentHighWatermark: number
   sentLogStartOffset: number
 }

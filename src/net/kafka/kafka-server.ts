@@ -75,8 +75,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
    * @param ofThread  whether the client connected to this thread's own address
    */
   accept (handle: unknown, remote: string, ofThread = false): void {
-    // Begin a turn to refresh the time. An idle thread's time can be seconds old, and transaction coordinators judge
-    // requests by the age of their connection.
+    // Begin a turn, which updates `gateway.now`. On an idle thread that time can be seconds old, and transaction
+    // coordinators compare the opening times of a producer's connections to detect stale requests.
     this.gateway.turnEnd()
     if (this.#closing) this.connections.turnAway(handle, remote)
     else this.connections.accept(handle, remote, this.gateway.now, ofThread ? this.options.threads : undefined)

@@ -32,7 +32,7 @@ export interface RequestOptions {
   /** The log level of all threads. If absent, clients see no loggers. */
   readonly logLevel?: Pick<SharedLevel, 'get' | 'set'> | undefined
   readonly topicMetrics?: TopicMetrics
-  /** If absent, threads are not advertised to clients. */
+  /** The threads' own addresses, which clients see as additional brokers. If absent, only brokers are advertised. */
   readonly threads?: ThreadAddresses | undefined
   /** The folder of a partition's log. */
   readonly partitionDirectory: (topic: TopicId, index: number) => string
@@ -42,7 +42,7 @@ export interface RequestOptions {
   readonly enableFollowerRead?: boolean
   /** Overrides the range of feature levels that this broker supports, for tests. */
   readonly features?: FeatureRange
-  /** Returns the wall-clock time in milliseconds. If absent, responses contain no timestamps from it. */
+  /** Returns the wall-clock time in milliseconds. If absent, response fields that need the time are -1. */
   readonly wallMs?: () => number
 }
 
@@ -59,6 +59,6 @@ export interface RequestContext {
   countLatency(histogram: Metric, exchange: Exchange): void
   /** Counts an error in a response. */
   countError(errorCode: number): void
-  /** Logs why a client gets no records from an internal topic, because a fetch response has no room for a reason. */
+  /** Logs why a client gets no records from an internal topic, because a fetch response has no field for a reason. */
   noteInternalFetch(session: Session, topic: string): void
 }

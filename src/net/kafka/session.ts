@@ -18,11 +18,11 @@ const exchangesMax = 128
 const fetchesMax = 2
 
 /**
- * This client library misparses responses with nested tagged fields. It sends ApiVersions on only one of its
- * connections.
+ * A client library that misparses responses with nested tagged fields, so it must get no leader hints. It sends
+ * ApiVersions on only one of its connections, so connections that name no software get no hints either.
  */
 const softwareWithoutTags = 'platformatic-kafka'
-/** Kafka's Java client has `exclude.internal.topics`, which is on by default. */
+/** The client whose subscription patterns skip internal topics, as its `exclude.internal.topics` is on by default. */
 const softwareSkippingInternal = 'apache-kafka-java'
 
 /** The server that handles the requests of all sessions of a thread. */
@@ -46,18 +46,18 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   fetchSession: FetchSession | undefined
   readonly redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
-  /** Monotonic milliseconds. */
+  /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
   takesHints = false
-  /** Whether the client's patterns leave out internal topics, so that it fetches one only on purpose. */
+  /** Whether the client's subscription patterns skip internal topics, so that it fetches one only on purpose. */
   patternsSkipInternal = false
   hasFetchedInternal = false
   /**
    * Set if the client connected to this thread's own address. It is then redirected for partitions on other threads.
    */
   thread: ThreadAddresses | undefined
-  /** Whether the next frame waits for credit from its targets, or for capacity under the thread's in-flight limits. */
+  /** Whether the gateway has paused this session, because too much is in flight to a partition or from this thread. */
   waitsToBegin = false
 
   /**
@@ -164,7 +164,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
     const written = this.#writer.finish()
     for (let i = 0; i < written.length; i++) connection.write(written[i]!)
-    // The calls below release lenders and handle waiting requests, whose responses need another flush.
+    // Clear the flag first: the calls below can let waiting requests run, whose responses must schedule another flush.
     this.#dirty = false
     // A large response is always the last in the queue, so it has been written when the queue is empty.
     if (this.#exchanges.count === 0) this.#largeResponse = false

@@ -37,7 +37,7 @@ export const lengthBytes = 4
 export const headerBytes = 8
 /** The size of the length and the header. */
 export const prefixBytes = lengthBytes + headerBytes
-/** The maximum frame size, without the length, on a connection that has not been welcomed. */
+/** The maximum frame size, without the length, until the handshake of a connection (hello and welcome) is complete. */
 export const openingBytesMax = 64 * 1024
 /** The maximum size of a response to a broker that is not a peer yet. */
 export const responseBytesMax = 4 * 1024 * 1024
@@ -59,7 +59,7 @@ export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
 /** The names of the reasons, indexed by number. */
 export const rejectReasonNames: readonly string[] = peerRejectionReasons
 
-/** The purpose of a connection: Raft, controller and partition messages (bulk), or liveness beats. */
+/** The purpose of a connection: Raft, controller and partition messages (bulk), or the heartbeats of brokers (beat). */
 export const Purpose = { bulk: 1, beat: 2 } as const
 export type Purpose = (typeof Purpose)[keyof typeof Purpose]
 
@@ -161,8 +161,8 @@ export function rejectionFrame (correlation: number, { code, reason }: Rejection
 export const beatBytes = prefixBytes + 8
 
 /**
- * Writes a beat with the `incarnation` of the sending process. The side that opened the connection sends beats, and the
- * other side responds to each with its own incarnation.
+ * Writes a heartbeat with the `incarnation` of the sending process, which changes on each restart. The side that opened
+ * the connection sends heartbeats, and the other side responds to each with its own incarnation.
  */
 export function writeBeat (view: DataView, offset: number, version: number, incarnation: number): void {
   writePrefix(view, offset, beatBytes, FrameKey.beat, version)

@@ -17,13 +17,16 @@ import type { MemberId } from '../../base/domain/ids.ts'
 /** The beat interval. It is mutable so that simulations can vary it. */
 export const livenessPace = { beatMs: 100 }
 export const silentMsMax = 500
-/** A tick that is later than this means that this thread stalled, so the peers' responses may still be unread. */
+/** A tick that is overdue by more than this means that this thread stalled, so peers' responses may still be unread. */
 const lateMsMax = 300
 
 interface Peer {
   up: boolean | undefined
   incarnation: number
-  /** Whether the peer has responded since the last tick. A socket callback has no current time, so the tick sets it. */
+  /**
+   * Whether the peer has responded since the last tick. The next tick then updates `heardAt`, because socket callbacks
+   * do not know the current time.
+   */
   heard: boolean
   heardAt: number
 }
@@ -73,7 +76,7 @@ export class Liveness {
     this.#set(member, peer, true)
   }
 
-  /** Marks a peer as down at once, because a connection attempt showed that it is not at its address. */
+  /** Marks a peer as down without waiting for the timeout, because a connection attempt showed that it is not there. */
   gone (member: MemberId): void {
     const peer = this.#peers.get(member)
     if (peer !== undefined && peer.up !== false) this.#set(member, peer, false)

@@ -18,9 +18,12 @@ import {
 } from '../../runtime/actor.ts'
 import { type RemoteMessage, isValidRemoteMessage, waitMsMax } from './partition-frames.ts'
 
-/** Half of an actor system's limit, because the local request to the links takes a second slot there. */
+/**
+ * The most requests in flight to other brokers. It is half of the actor system's limit on open requests, because each
+ * also counts there as a request to the actor that holds the connections.
+ */
 export const outgoingRequestsMax = 32_768
-/** The limit for all requests in flight together. It bounds what other brokers may have to hold for this thread. */
+/** The limit on the total size of the requests in flight. It bounds what other brokers must hold for this thread. */
 export const openBytesMax = 32 * 1024 * 1024
 
 export interface OutgoingRequestsHost {
@@ -44,7 +47,7 @@ export class OutgoingRequests {
   readonly #host: OutgoingRequestsHost
   readonly #open = new Map<number, Open>()
   #bytes = 0
-  /** A random number that differs for each incarnation of the links; 0 until the first message. */
+  /** A random id that changes whenever the actor that owns this object restarts; 0 until the first message. */
   #incarnation = 0
   /** The number of the last message. The numbers strictly increase. */
   #number = 0
@@ -81,7 +84,9 @@ export class OutgoingRequests {
     this.#host.send(to, group, this.#pack(message))
   }
 
-  /** Passes a reply on. A reply to an earlier incarnation of the links, or to a request that has ended, is dropped. */
+  /**
+   * Passes a reply to its requester. It is dropped if the request has ended, or was sent before this actor restarted.
+   */
   onReply ({ incarnation, number, reply }: PartitionReply, out: Outbox): void {
     const open = incarnation === this.#incarnation ? this.#open.get(number) : undefined
     if (open === undefined) return

@@ -33,16 +33,16 @@ import { type Chunk, SendQueue, type SendLimits } from './send-queue.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
 /**
- * The time limit from the start of an attempt to the welcome. A stalled thread of the peer may have accepted the
- * connection, and a new attempt may reach another thread.
+ * The time limit for connecting and completing the handshake. It is short, because a stalled thread of the peer may
+ * have accepted the connection, and a new attempt may reach another thread.
  */
 const openMsMax = { [Purpose.bulk]: 2000, [Purpose.beat]: 1000 } as const
 const retryBackOff = { firstMs: 50, msMax: 2000 }
 /** A connection that stayed open this long resets the back-off. */
 const stableMs = 1000
 /**
- * How many hellos in a row, one per second, may go without a welcome. The send queue was empty before the first of
- * them, so at most the kernel's buffers are ahead of it.
+ * An open connection is probed with a hello frame every second, and is closed after this many probes in a row get no
+ * response. Probes are sent only while the send queue is empty, so at most the kernel's buffers can delay them.
  */
 const unacknowledgedHellosMax = 30
 
@@ -96,7 +96,7 @@ export class Outgoing {
     this.#chunkBytes = chunkBytes
   }
 
-  /** Whether the peer has welcomed the current connection. */
+  /** Whether the handshake of the current connection is complete. */
   get isOpen (): boolean {
     return this.#attempt?.isOpen === true
   }
@@ -185,8 +185,8 @@ class Attempt implements FrameHandler {
   #absent = false
   #helloSent = false
   /**
-   * The number of hellos since the last welcome. It is -Infinity until the peer has welcomed a repeated hello, which
-   * older versions never do.
+   * The number of probes (repeated hellos) since the peer last responded to one. It is -Infinity until the first such
+   * response, because older versions never respond to probes and must not be disconnected for that.
    */
   #unacknowledgedHellos = -Infinity
 
@@ -215,8 +215,8 @@ class Attempt implements FrameHandler {
   check (): void {
     this.flush()
     if (this.#queue.unsentFrames > 0) {
-      // The transport detects a peer that reads nothing. While frames are unsent, a welcome can be delayed by as long
-      // as a large frame takes, so the count is reset.
+      // While frames are unsent, the response to a probe can be stuck behind a large frame, so the count is reset. If
+      // the peer reads nothing at all, the transport closes the connection.
       this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
       return
     }

@@ -1,6 +1,7 @@
 /**
  * The MessagePack bodies of the frames between requesters on one broker and partitions on another. A request is
- * identified by the incarnation of the sender's links (`life`), their thread, and the number that they gave it.
+ * identified by the sending thread, a random id that changes when that thread's `PeerLinks` actor restarts (`life`),
+ * and a sequence number.
  */
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { integerOf, isAmount, objectOf, type Guard } from '../../base/encoding/guards.ts'
@@ -17,7 +18,7 @@ export interface Sender {
   readonly thread: number
 }
 
-/** The body of a `request` frame, after the group. */
+/** The body of a `request` frame, which follows the key of the partition's Raft group. */
 export interface RemoteMessage extends Sender {
   /** Undefined if the message has no reply. */
   readonly waitMs: number | undefined

@@ -24,7 +24,7 @@ export interface PeerLimits {
   readonly connectionsMax: number
 }
 
-/** A message between threads must be smaller than 128 MiB. */
+/** The upper bound for the frame size. A frame may be passed to another thread, which allows less than 128 MiB. */
 const frameBytesCeiling = 127 * 1024 * 1024
 
 /** @param batchBytesMax  the largest batch that can be appended; a leader sends at least one whole batch at a time */
@@ -41,7 +41,7 @@ export function peerLimits (batchBytesMax: number): PeerLimits {
 export interface PeerLinksOptions {
   readonly identity: Identity
   readonly thread: ThreadIndex
-  /** The link actors of all threads, indexed by thread. */
+  /** The `PeerLinks` actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
   readonly controller: ActorId
   /** Undefined if another thread listens, because the platform cannot share a port. */

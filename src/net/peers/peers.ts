@@ -1,6 +1,6 @@
 /**
- * One thread's view of the other members of the cluster. It keeps a bulk connection to each peer. Thread 0 also keeps a
- * beat connection to each, and decides from the responses which peers are up.
+ * One thread's view of the other members of the cluster. It keeps a connection to each peer for Raft and other messages
+ * (bulk). Thread 0 also keeps one for heartbeats (beat), and decides from the responses which peers are up.
  */
 import type { PeerAddress, PeerStatus } from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
@@ -21,8 +21,8 @@ import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
 /**
- * A beat connection without responses for this long may lead to a stalled thread, so it is replaced before the peer
- * counts as down.
+ * A heartbeat connection is replaced after this long without a response, before the peer counts as down. Only the
+ * peer's thread that accepted it may be stalled, and a new connection may reach another thread.
  */
 const beatReconnectMs = 250
 /** Once the peer is down, the beat connection is replaced at most this often. */

@@ -33,9 +33,9 @@ import {
 } from './frames.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
-/** The time limit from the accept to the first frame, and from the response to a join until the requester closes. */
+/** How long a new connection may take to send its first frame, and how long one may stay open after a join response. */
 const helloMsMax = 5000
-/** The time limit after a request. The response to a join needs a leader and a commit. */
+/** How long a connection may stay open after a discover or join request. A join needs a leader and a commit. */
 const joinMsMax = 60_000
 /** The most bytes of short responses that a peer may leave unread. */
 const unsentBytesMax = 64 * 1024
@@ -43,7 +43,7 @@ const requestsMax = 16
 
 export interface ReceptionLimits {
   readonly connectionsMax: number
-  /** The maximum frame size on a welcomed bulk connection. */
+  /** The maximum frame size on a connection for Raft and other messages, once its handshake is complete. */
   readonly frameBytesMax: number
 }
 
@@ -148,7 +148,7 @@ export class Incoming implements FrameHandler {
   /** Set once the connection is welcomed. */
   #hello: Hello | undefined
   #version = 0
-  /** When the sweep first saw the connection after it opened, or after its last request or join response. */
+  /** The start of the current timeout. It is cleared by each request or join response, and set by the next sweep. */
   #since: number | undefined
   #waitMsMax = helloMsMax
   #requestCount = 0

@@ -1,7 +1,7 @@
 /**
- * Delivers the requests and notices that other brokers send to local partitions over this thread's connections. A
- * partition gets each message at most once. A sender's numbers increase, so a message whose number is not above the
- * highest seen is a duplicate or was overtaken, and is dropped.
+ * Delivers the requests and one-way messages that other brokers send to local partitions over this thread's
+ * connections. A partition gets each message at most once. Each sender numbers its messages in increasing order, so a
+ * message whose number is not above the highest seen is a duplicate or was overtaken, and is dropped.
  */
 import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
@@ -15,9 +15,15 @@ import {
   waitMsMax
 } from './partition-frames.ts'
 
-/** Half of an actor system's limit, which leaves the other half to the actors of this thread. */
+/**
+ * The most requests of other brokers in flight on this thread. It is half of the actor system's limit on open requests,
+ * which leaves the other half to the thread's own actors.
+ */
 export const remoteRequestsMax = 32_768
-/** The most sender incarnations that are remembered: several for each possible connection. */
+/**
+ * The most senders whose highest message number is remembered. A sender counts as new after each restart, so this
+ * allows several for each possible connection.
+ */
 export const incarnationsMax = 4096
 
 interface Origin extends Sender {
@@ -77,7 +83,7 @@ export class RemoteRequests {
 
   #respond ({ from, life, number, thread }: Origin, reply: Message): void {
     const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies RemoteReply)
-    // A short failure reply may still fit. If it does not, the request times out at the sender.
+    // If the reply cannot be sent, a short failure reply may still fit. Otherwise the request times out at the sender.
     if (!this.#host.respond(from, pack(reply)) && reply !== failureReply) this.#host.respond(from, pack(failureReply))
   }
 

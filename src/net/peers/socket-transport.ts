@@ -164,7 +164,10 @@ class SocketConnection implements FrameConnection, CutterOwner {
   get frameBytesMax (): number {
     return this.#cutter.frameBytesMax
   }
-  /** A welcomed peer gets a frame's whole memory in advance. Other senders get none, as their lengths may be false. */
+  /**
+   * Once the limit is raised above that of the handshake, a frame's whole buffer is allocated in advance. Until then it
+   * grows only as bytes arrive, because an unknown sender's lengths may be false.
+   */
   set frameBytesMax (bytes: number) {
     this.#cutter.frameBytesMax = bytes
     this.#cutter.claimBytesMax = bytes > openingBytesMax ? bytes : 0

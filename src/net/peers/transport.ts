@@ -31,7 +31,7 @@ export interface CloseReason {
 export interface FrameConnection {
   /** HOST:PORT of the other side, for log lines. */
   readonly remote: string
-  /** The bytes that were written but not yet accepted by the kernel. */
+  /** The number of bytes that were written but not yet accepted by the kernel. */
   readonly unsentBytes: number
   /** The maximum size of an incoming frame, without its length. A larger frame ends the connection. */
   frameBytesMax: number

@@ -20,8 +20,8 @@ function coordinatorError (errorCode: number): number {
 }
 
 /**
- * A request that refreshes this thread's metadata. The controller replies once the thread knows all current topics, or
- * when it cannot confirm that. In the second case the cached metadata has to do.
+ * Builds a request that refreshes this thread's metadata. The controller replies once the thread knows all current
+ * topics, or with an error if it cannot confirm that. After an error, the handler uses the possibly stale metadata.
  */
 const metadataRead = ({ gateway }: RequestContext): Addressed => ({
   target: gateway.controller,
@@ -73,7 +73,7 @@ export interface GroupRequests<
   rows(reply: Reply): readonly Row[]
   /** Builds the row of a group for which no local coordinator returned a result. */
   rejected(group: Requested, errorCode: number): Row
-  /** See {@link metadataRead}. */
+  /** Whether this thread's metadata is refreshed before the response is built; see {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
    * Builds the response, with a row for each group in request order.

@@ -29,8 +29,8 @@ export function askOne<R extends Reply, Response> (
 }
 
 /**
- * Sends one request for an exchange. If the client disconnects, the request is forgotten, because other requests need
- * its slot and a JoinGroup may wait for minutes.
+ * Sends one request to an actor on behalf of a client. If the client disconnects, the gateway stops tracking the
+ * request, because the number of requests in flight is limited and a JoinGroup may wait for minutes.
  */
 export function callForClient (
   exchange: Exchange,

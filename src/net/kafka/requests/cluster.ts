@@ -1,4 +1,4 @@
-/** The APIs that describe the brokers and the metadata quorum, and that drain and unregister brokers. */
+/** The APIs that describe the brokers and the metadata quorum, move all replicas off a broker, and unregister it. */
 import {
   noNode,
   type BrokerDrained,

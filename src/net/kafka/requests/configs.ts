@@ -110,7 +110,7 @@ function describe (
 }
 
 /**
- * Describes the replication rates that are set.
+ * Describes the replication throttle settings that have a value.
  * @param brokers  the keys of `stored` that apply, in order of precedence
  */
 function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail: Detail): Entry[] {

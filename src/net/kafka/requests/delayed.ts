@@ -1,4 +1,7 @@
-/** The APIs that query, reschedule, cancel, commit, roll back and list pending messages. */
+/**
+ * The APIs for messages that are stored but not yet visible to consumers. They query, reschedule, cancel and list
+ * delayed messages, and commit or roll back half messages (the prepared messages of a two-phase send).
+ */
 import type { PendingReply, PendingCommand, PendingListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -8,7 +11,7 @@ import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 
-/** The most messages per partition in one request. The partition handles all of them at once. */
+/** The most messages per partition in one request. The partition handles them all in one step, blocking its thread. */
 const messagesMax = 10_000
 export const pageMessagesMax = 1000
 

@@ -1,6 +1,6 @@
 /**
- * The cluster has one feature level, which says what all its brokers support between each other and on disk. Kafka's
- * `transaction.version` is derived from that level, because clients look for it.
+ * The cluster has one feature level, which says which inter-broker messages and disk formats all its brokers support.
+ * Kafka's `transaction.version` is derived from that level, because clients look for it.
  */
 import type { FeatureReply } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'

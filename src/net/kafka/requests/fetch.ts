@@ -38,7 +38,7 @@ const responseBytesMax = 8 * 1024 * 1024
 const maxWaitMsMax = 300_000
 /** The delay before a partition that is moving to another thread is asked again. */
 const retryMs = 5
-/** A partition returns a plan at once, so one that takes longer than this is considered gone. */
+/** A partition normally replies immediately with the location of its records. After this long it is considered gone. */
 const planDeadlineMs = 30_000
 
 interface Part {
@@ -54,7 +54,7 @@ interface Part {
   diverging: NonNullable<Fetched['diverging']> | null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId
-  /** `hasUpdate` and `plannedBytes` are this part's current share of the request's totals. */
+  /** `hasUpdate` and `plannedBytes` are what this partition currently adds to `#updatedParts` and `#plannedBytes`. */
   hasUpdate: boolean
   plannedBytes: number
   lease: ReadLease | undefined
@@ -116,19 +116,21 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   /** The client's rack; '' if follower reads are disabled or the request names no rack. */
   readonly #rack: string
   readonly #parts: Part[]
-  /** The number of outstanding plans or reads, plus one while requests are being sent. */
+  /** The number of outstanding partition replies or file reads, plus one while they are being started. */
   #open = 1
   #phase: 'plan' | 'watch' | 'read' = 'plan'
   #timer: TimerId | undefined
-  /** The parts whose partition moved while it was watched. */
+  /**
+   * The indexes in `#parts` of the partitions that moved to another thread while this fetch waited for their records.
+   */
   #moved: number[] = []
   /**
-   * The number of parts that call for an immediate response, and the planned bytes of the other parts. Both are running
-   * totals, because they are checked after every reply.
+   * The number of partitions with an error, a diverging epoch or a redirect, which call for an immediate response, and
+   * the number of bytes available in the others. Both are running totals, because they are checked after every reply.
    */
   #updatedParts = 0
   #plannedBytes = 0
-  /** Bytes copied out of partitions' memory. */
+  /** The number of bytes copied so far from the partitions' in-memory records. */
   #copiedBytes = 0
 
   constructor (
@@ -159,7 +161,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const { session } = this.#exchange
     const isInternal = partition === undefined && seemsEmpty(image, target.index)
     if (isInternal) this.#context.noteInternalFetch(session, image!.name)
-    // An error would stop a consumer whose pattern merely happens to match an internal topic.
+    // An internal topic looks empty to clients whose subscription pattern may match it by accident, because an error
+    // would stop them.
     const isEmpty = isInternal && !session.patternsSkipInternal
     let errorCode: ErrorCode = ErrorCode.NONE
     if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
@@ -319,11 +322,11 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     } else if (this.#readableEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
       this.#watch(i)
     }
-    // Otherwise the partition had no capacity for another watcher and replied at once. Watching again would spin until
-    // the timeout.
+    // Otherwise there is nothing new: the partition had too many waiting fetches and replied immediately. Asking again
+    // would spin until the timeout.
   }
 
-  /** Ends the wait after the timeout or a disconnect. A timer that was due when it was cancelled is ignored. */
+  /** Ends the wait after the timeout or a disconnect. A cancelled timer may still fire, so late calls are ignored. */
   timeUp (): void {
     if (this.#phase !== 'watch') return
     this.#stopWatching()
@@ -454,7 +457,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         logStartOffset,
         divergingEpoch: diverging,
         currentLeader,
-        // Aborted records are already filtered out, because some clients drop the wrong records when they filter.
+        // The list is empty because the broker filters out aborted records itself. Some clients drop the wrong ones.
         abortedTransactions: this.#committedOnly ? none : null,
         preferredReadReplica: readReplica,
         records

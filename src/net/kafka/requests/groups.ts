@@ -36,7 +36,10 @@ import { groupOperations, operationsNotRequested } from './authorized-operations
 import { mergedBy } from './distinct.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 
-/** The only one of the coordinator lookup errors that Java consumers do not treat as fatal in OffsetFetch. */
+/**
+ * The error that makes a client retry. It is the only error that causes a new coordinator lookup and that Java
+ * consumers do not treat as fatal in OffsetFetch.
+ */
 const tryAgain = ErrorCode.NOT_COORDINATOR
 
 /** A join or sync waits for the other members, up to the longest of their rebalance timeouts. */
@@ -259,11 +262,11 @@ export function handleOffsetFetch (
         }))
       ])
     )
-    // Whether this broker learned of the topic after it sent the request. The coordinator was then asked about an older
-    // topic of that name, or about none.
+    // Whether this broker learned of the topic only after it had queried the coordinator. The coordinator was then
+    // asked about an older topic of that name, or not asked about that name at all.
     const isNewer = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
-    // The group has offsets in a topic that this broker does not know. Unless that topic is certainly deleted,
-    // reporting no offset could be wrong and make a consumer skip or repeat records.
+    // Whether the group has offsets in a topic that this broker does not know, while its metadata may be stale. The
+    // topic may then be new rather than deleted, and reporting no offset would make a consumer skip or repeat records.
     const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
     const errorCode =
       fetched.errorCode === ErrorCode.NONE && (isBehind || requested.topics?.some(topic => isNewer(imageOf(topic))))
@@ -445,7 +448,8 @@ export function handleListGroups (
 ): boolean {
   type Response = ResponseOf<typeof listGroups>
   const { statesFilter: states, typesFilter: types } = request
-  // A thread's own address lists no groups. Tools query every node, and would show each group several times.
+  // A connection to a thread's own port gets an empty list. Tools see each thread as a broker and query them all, so
+  // they would show each group several times.
   const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
   const requests = targets.map(target => ({ target, body: { kind: 'list-groups', states, types } as const }))
   askSeveral(exchange, context, requests, groupDeadlineMs, (replies): Response => {

@@ -1,10 +1,12 @@
 /**
- * HalfCheck: a producer long-polls many partitions for half messages that it must commit or roll back.
+ * HalfCheck: a producer long-polls many partitions for half messages, which it has prepared but has not yet committed
+ * or rolled back.
  *
  * ```
  *  poll all partitions -> one has messages or an error, or time is up -> end the other polls -> all replied: respond
  * ```
- * The handler waits for every reply instead of dropping it, because a message gets only a limited number of checks.
+ * The handler waits for every partition's reply, because each message is offered to the producer only a limited number
+ * of times, and a dropped reply would waste one of them.
  */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { HalfPolled, HalfPollEnd } from '../../../actors/partition/messages.ts'
@@ -27,7 +29,7 @@ type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partition
 const partitionsMax = 10_000
 const checksMax = 100
 const waitMsMax = 300_000
-/** A partition replies at once when its poll is ended, so one that takes longer than this is considered gone. */
+/** A partition normally replies immediately when its poll is ended. After this long it is considered gone. */
 const responseTimeoutMsMax = 30_000
 
 interface Part {

@@ -1,4 +1,4 @@
-/** HalfState: lists the half messages that wait for a decision. */
+/** HalfState: lists the half messages, which a producer has prepared but has not yet committed or rolled back. */
 import type { HalfListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'

@@ -12,9 +12,9 @@ type Response = ResponseOf<typeof listTransactions>
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
-/** The pause between two slices of matching, in which the thread serves others. */
+/** The pause between two slices of matching ids against the pattern, in which the thread serves other requests. */
 const pauseMs = 1
-/** A pattern that needs more slices than this is too expensive for the ids at hand. */
+/** If matching all ids takes this many slices of work, the request fails with INVALID_REGULAR_EXPRESSION. */
 const slicesMax = 5000
 
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
@@ -35,7 +35,7 @@ export function handleListTransactions (
   const known = statesFilter.filter(state => states.includes(state))
   // A filter with only unknown states matches nothing.
   const isEmpty = known.length === 0 && unknownStates.length > 0
-  // A thread's own address lists nothing either; see handleListGroups.
+  // A connection to a thread's own port gets an empty list too, or tools would show each transaction several times.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const requests = targets.map(target => ({
     target,

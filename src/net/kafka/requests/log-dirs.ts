@@ -16,7 +16,7 @@ export function handleDescribeLogDirs (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof describeLogDirs>
-  // Tools add up the results of all nodes, so a thread's own address reports nothing. The broker's address reports all.
+  // Tools see each thread's own port as a broker and add up all results, so only the broker's shared port reports logs.
   if (exchange.session.thread !== undefined) {
     exchange.respond({ results: [] } satisfies Response)
     return true

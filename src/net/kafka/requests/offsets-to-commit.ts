@@ -5,8 +5,8 @@ import { zeroUuid } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../request-context.ts'
 
 /**
- * Commits are frequent, so they resolve topic names with metadata up to this old. Consumers fetch their offsets first,
- * which refreshes the metadata anyway.
+ * An offset commit refreshes this thread's metadata only if the last refresh is this many milliseconds old, because
+ * commits are frequent. Consumers send OffsetFetch first, which always refreshes it.
  */
 export const currentMs = 1000
 
@@ -36,7 +36,10 @@ export interface OffsetsToCommit {
   readonly topics: Topics
   /** @param codeOf  returns the coordinator's error code for the nth partition in `topics` */
   respond(codeOf: (part: number) => number): TopicResults
-  /** Whether a topic, and so its offsets, was deleted meanwhile. The client may have read a new topic of that name. */
+  /**
+   * Whether one of the topics has been deleted since the request arrived, which discards its offsets. The commit must
+   * then fail, because the client may have meant a new topic of the same name.
+   */
   isLost(): boolean
 }
 

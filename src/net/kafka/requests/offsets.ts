@@ -62,7 +62,7 @@ export function handleListOffsets (
     },
     onReply: (reply, result, done) => {
       const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
-      // Before version 5, clients do not know this error and would give up. Both errors mean that they should retry.
+      // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
         ? ErrorCode.LEADER_NOT_AVAILABLE
         : errorCode

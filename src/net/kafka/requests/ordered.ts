@@ -1,6 +1,6 @@
 /**
- * The APIs for ordered messages. OrderedSlots maps the slots of message groups to partitions, and OrderedProduce routes
- * each message group to its partition on the broker.
+ * The APIs for ordered messages. Each message group hashes to a slot, and each slot is permanently assigned to a
+ * partition. OrderedSlots returns these assignments, and OrderedProduce lets the broker route each group's batch.
  */
 import type { SlotsAssigned, TopicImage } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'

@@ -36,7 +36,7 @@ const ordinary: HeaderUse = { delays: false, prepares: false }
 const delayed: HeaderUse = { delays: true, prepares: false }
 const prepared: HeaderUse = { delays: false, prepares: true }
 
-/** From this version on, the first batch that a partition gets adds the partition to the transaction. */
+/** From this Produce version on, a batch implicitly adds its partition to the transaction (KIP-890). */
 const joiningVersion = 12
 
 /** Maps a transaction error to one that a client of this version knows. */
@@ -49,10 +49,10 @@ function errorFor (exchange: Exchange, errorCode: number): number {
     : errorCode
 }
 
-/** The longest wait. It applies if the client's timeout is larger or not positive. */
+/** The longest wait for a partition's reply. It also applies if the client's timeout is not positive. */
 const timeoutMsMax = 120_000
 
-/** @returns false if a partition has no credit; the request is offered again when there is credit */
+/** @returns false if too much is in flight to the partitions; the request is then offered again later */
 export function handleProduce (exchange: Exchange, request: Request, context: RequestContext): boolean {
   return start(new ProduceRequest(exchange, request, context, ordinary))
 }
@@ -97,7 +97,7 @@ function start (produce: ProduceRequest): boolean {
 
 const none: readonly never[] = []
 
-/** The arrays are created at their full length, because V8 allocates 17 elements on the first push. */
+/** Builds a topic's initial results with `map`, because V8 allocates 17 elements on the first `push` to an array. */
 function emptyTopicResult ({ name, topicId, partitions }: TopicRequest): TopicResult {
   return { name, topicId, partitions: partitions.map(emptyResult) }
 }
@@ -114,9 +114,10 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
 }
 
 /**
- * Returns the codec in which the topic stores batches, or undefined to keep the producer's codec. Topics with delayed
- * messages are not recompressed, because their messages are read again when they are due. For `uncompressed`, the
- * partition decompresses batches itself, because they would outgrow the credit that was taken for them.
+ * Returns the codec into which this handler recompresses the topic's batches, or undefined to pass them on unchanged.
+ * Topics with delayed messages are not recompressed, because their messages are read again when they are due. For
+ * `uncompressed`, the partition decompresses batches itself, because they would outgrow the size that admission control
+ * has reserved for them.
  */
 function compressionOf (topic: TopicImage | undefined): string | undefined {
   const type = topic?.config['compression.type']
@@ -149,7 +150,9 @@ class ProduceRequest implements Requester {
     this.#use = use
   }
 
-  /** Takes credit for every target partition, or for none. */
+  /**
+   * Reserves in-flight capacity at all partitions of the request, or at none. Returns false if the request must wait.
+   */
   admit (): boolean {
     const context = this.#context
     const { topics } = this.#request

@@ -6,9 +6,9 @@
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Exchange } from '../session.ts'
 
-/** Streams gives its producers such ids, whatever its own `client.id` is. */
+/** Matches the client ids of Kafka Streams producers, which have this suffix whatever `client.id` is configured. */
 const streamsProducer = /-StreamThread-\d+-(?:\d+_\d+-)?producer$/
 
-/** Returns whether the error must be replaced by the request's error for a fenced producer. */
+/** Returns whether this error would shut down a Kafka Streams client, which must be told that it is fenced instead. */
 export const endsStreams = ({ session }: Exchange, errorCode: number): boolean =>
   errorCode === ErrorCode.TRANSACTION_ABORTABLE && streamsProducer.test(session.clientId ?? '')

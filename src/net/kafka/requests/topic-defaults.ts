@@ -7,7 +7,10 @@ type Settings = Readonly<Record<string, string>>
 
 const none: Settings = {}
 
-/** Returns no defaults at a lower feature level, where the controller may be a version that rejects these settings. */
+/**
+ * Returns the default settings for new topics. There are none below the feature level of deduplication, because the
+ * active controller may then run a version that rejects them.
+ */
 export function topicDefaults ({ options, metadata }: RequestContext): Settings {
   return metadata.cluster.featureLevel < dedupLevel ? none : options.topicDefaults ?? none
 }

@@ -89,8 +89,8 @@ function topicRequest (
     name,
     partitions: isManual ? assignments.length : numPartitions,
     replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
-    // MessagePack, which carries the request to the controller's thread, rejects the key `__proto__`. Renamed, it is
-    // rejected as an unknown setting.
+    // MessagePack, which carries the request to the controller's thread, cannot decode the key `__proto__`. The key is
+    // renamed, so that the controller rejects it like any other unknown setting.
     config: withDefaults(
       Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!])),
       defaults

@@ -1,6 +1,6 @@
 /**
- * The transaction APIs. The handlers convert topic names to ids. The coordinator replies with the newest error code
- * that applies, and the handlers map it to one that the client's version knows.
+ * The transaction APIs. The handlers convert topic names to ids. The coordinator replies with the error codes of the
+ * newest protocol version, and the handlers map them to codes that the client's version knows.
  */
 import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../actors/controller/messages.ts'
 import type {
@@ -34,13 +34,13 @@ import { endsStreams } from './streams-errors.ts'
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
 /**
- * How long a request that comes too early waits at the coordinator. If it were rejected, clients would have to retry,
- * and some would give up.
+ * How long the coordinator holds a request to add partitions while the previous transaction is still completing. If it
+ * were rejected, clients would have to retry, and some would give up.
  */
 const waitMs = 2000
 const makeTopicMs = 5000
 
-/** The first version of each request that knows these errors. */
+/** For each request, the first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE. */
 const newErrors = {
   initProducerId: { fenced: 4, abortable: Infinity },
   addPartitionsToTxn: { fenced: 2, abortable: 5 },
@@ -79,7 +79,7 @@ function coordinatorOf (
   { gateway: { transactions } }: RequestContext
 ): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
-  // This is the one applicable error on which every client gives up instead of retrying.
+  // The cluster's feature level has no transactions. Only this error makes every client give up instead of retrying.
   if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   const target = transactions.actorOf(transactionalId)
   return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
@@ -158,9 +158,9 @@ export function handleInitProducerId (
       })
     )
   } else {
-    // If the request has a producer id, its epoch shows whether it is late, so the connection is not passed on. The
-    // request may come from an operator, whose connection must not supersede the producer's. Some clients send id 0 for
-    // none.
+    // The coordinator rejects requests from a connection that is older than the producer's newest; 0 skips that check.
+    // A request with a producer id skips it, because its epoch already shows whether it is stale. It may also come from
+    // an operator, whose connection must not supersede the producer's. Some clients send producer id 0 to mean none.
     const connection = producerId > 0 ? 0 : exchange.session.openedAt
     askCoordinator(
       exchange,

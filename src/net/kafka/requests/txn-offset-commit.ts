@@ -84,8 +84,8 @@ function errorFor (exchange: Exchange, errorCode: number): number {
       return ErrorCode.INVALID_PRODUCER_EPOCH
     case ErrorCode.TRANSACTION_ABORTABLE:
       return version < firstWithAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
-    // Many clients give up on this error, and on all errors that say that the transaction coordinator is unreachable.
-    // All clients retry on UNKNOWN_TOPIC_OR_PARTITION.
+    // Many clients give up on CONCURRENT_TRANSACTIONS here, and on every error for an unreachable transaction
+    // coordinator. All clients retry on UNKNOWN_TOPIC_OR_PARTITION, so older versions get that instead.
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
     default:
