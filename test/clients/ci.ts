@@ -3,7 +3,7 @@
  * each Kafka client, how librdkafka finds topics, all that a beanstalkd client can do, and a short round of each
  * trial of Kafka's ecosystem.
  */
-import { runTrials, trials } from '../ecosystem/trials.ts'
+import { runTrials } from '../ecosystem/trials.ts'
 import { clients } from './clients.ts'
 import { jackd } from './jobs/clients.ts'
 import { runJobSuite } from './jobs/suite.ts'
@@ -13,5 +13,10 @@ import { runSuite } from './suite.ts'
 const results = new Results()
 await runSuite({ broker: undefined, clients, checks: ['quick', 'discovery'], fileBytes: 0 }, results)
 await runJobSuite({ server: undefined, clients: [jackd], checks: ['jobs'] }, results)
-await runTrials(Object.keys(trials), { kills: 2, workers: 1, seed: 1 }, results)
+// The Python trials mostly wait, so they run beside the others.
+const short = { kills: 2, workers: 1, seed: 1 }
+await Promise.all([
+  runTrials(['streams', 'connect', 'mirror'], short, results),
+  runTrials(['quix', 'faust'], short, results)
+])
 results.finish()
