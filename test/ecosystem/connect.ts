@@ -56,7 +56,7 @@ export async function connect (rig: Rig): Promise<string> {
   await progress()
   await stopFeed()
   await isCopied(written)
-  return `${written} lines once in the topic and all in the copy, after ${size.kills} kills and a restart of all workers`
+  return `${written} lines once in the topic, all in the copy, after ${size.kills} kills and a restart of all workers`
 }
 
 /** Creates the connector of an example's JSON file. */

@@ -1,6 +1,6 @@
 /**
  * MirrorMaker 2 between Apache Kafka and RingMQ, while it and RingMQ's brokers are killed: first the guide's migration
- * with a consumer group, then a copy in the other direction with half as many kills. MirrorMaker delivers at least once.
+ * with a consumer group, then a copy in the other direction with half as many kills. Delivery is at least once.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

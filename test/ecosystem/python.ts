@@ -23,7 +23,7 @@ interface Processor {
 }
 
 export const quix = async (rig: Rig): Promise<string> =>
-  await recovers(rig, { name: 'quix', changelogName: 'changelog__quix--words--default', readyText: 'Waiting for' })
+  await recovers(rig, { name: 'quix', changelogName: 'changelog__quix--words--default', readyText: 'now processing' })
 
 export const faust = async (rig: Rig): Promise<string> =>
   await recovers(rig, { name: 'faust', changelogName: 'faust-counts-changelog', readyText: 'Worker ready' })
