@@ -46,7 +46,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /is delivered, and there is another entry/
   },
   'joined entries count alone': {
-    changes: change('store.ts', 'if (joined.term === term) ', ''),
+    changes: change('store.ts', 'joined.term === term && ', ''),
     scenario: 'a mixed batch',
     found: /has other rows than its log says/
   },
