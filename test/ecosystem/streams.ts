@@ -16,6 +16,8 @@ import { WordCounts } from './word-counts.ts'
 const partitions = 3
 const commonWords = 50
 const linesPerRareWord = 5
+/** The feed pauses at this many uncounted words. On a slow machine, more might not fit into a transaction's time. */
+const backlogMax = 500
 /** The state folder is wiped at the first restart, and then at every third. */
 const restartsPerWipe = 3
 /** The application must survive the timeout of its transaction, which is 10 s. */
@@ -38,6 +40,7 @@ export async function streams (rig: Rig): Promise<string> {
     await client.producer().send({ topic: 'lines', partition, value: words.join(' ') })
   }
   const stopFeed = feed(rig, async line => {
+    if (counts.backlog >= backlogMax) return
     const common = Array.from({ length: 9 }, () => `common-${rig.below(commonWords)}`)
     await send([...common, `rare-${Math.floor(line / linesPerRareWord)}`], line % partitions)
   })

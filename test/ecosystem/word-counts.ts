@@ -26,6 +26,11 @@ export class WordCounts {
     return [...this.#sent.keys()]
   }
 
+  /** The number of words that were sent but are not counted yet. */
+  get backlog (): number {
+    return this.#sent.values().reduce((sum, count) => sum + count, 0) - this.total
+  }
+
   /** Records words that are about to be sent. */
   expect (words: readonly string[]): void {
     for (const word of words) this.#sent.set(word, (this.#sent.get(word) ?? 0) + 1)
@@ -33,8 +38,7 @@ export class WordCounts {
 
   /** Waits until the program has counted more words than were sent before the call, which proves that it runs. */
   async overtake (): Promise<void> {
-    const sent = this.#sent.values().reduce((sum, count) => sum + count, 0)
-    await this.#rig.grows('words counted', () => this.total, sent - this.total + 1)
+    await this.#rig.grows('words counted', () => this.total, this.backlog + 1)
   }
 
   /** Waits until every count is exact. */
