@@ -101,12 +101,13 @@ export const compaction = {
   },
   'copy-across-elections': {
     story: 'the leader changes several times while a replica copies a log that all others have compacted',
-    ...compacted(),
+    // Enough values survive for the purged part to take several messages.
+    ...compacted({ hotKeys: 1000 }),
     script: [
-      { waitMs: 6000 },
+      { waitMs: 7000 },
       stalledCopy(
         'third',
-        0.3,
+        0,
         ...times(2, { waitMs: 1500 }, { handTo: 'second' }, { waitMs: 500 }, { handTo: 'first' })
       )
     ]
