@@ -70,6 +70,11 @@ export function memoryOfProcess (pid: number): Memory {
   return { rssBytes: bytes('VmRSS'), peakRssBytes: bytes('VmHWM') }
 }
 
+/** Returns the bytes that a process has read so far, from files, the page cache and sockets alike. */
+export function readBytesOfProcess (pid: number): number {
+  return Number(/^rchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))![1])
+}
+
 export interface ServerCommand {
   readonly name: string
   readonly command: string

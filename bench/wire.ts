@@ -222,8 +222,10 @@ export const batchField = {
  * profit from repetition.
  */
 export function recordBatch (
-  { count, valueBytes, timestamp, random }: {
+  { count, key, valueBytes, timestamp, random }: {
     count: number
+    /** The key of every record; none by default. */
+    key?: Uint8Array
     valueBytes: number
     timestamp: number
     random: () => number
@@ -236,7 +238,9 @@ export function recordBatch (
   const value = Buffer.alloc(valueBytes)
   for (let index = 0; index < count; index++) {
     for (let at = 0; at + 4 <= valueBytes; at += 4) value.writeUInt32LE(random() >>> 0, at)
-    const head = new Writer(32).int8(0).varint(0).varint(index).varint(-1).varint(valueBytes)
+    const head = new Writer(32).int8(0).varint(0).varint(index).varint(key?.length ?? -1)
+    if (key !== undefined) head.raw(key)
+    head.varint(valueBytes)
     writer.varint(head.end + valueBytes + 1).raw(head.view()).raw(value).varint(0)
   }
   const batch = writer.view()

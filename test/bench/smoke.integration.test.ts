@@ -87,6 +87,15 @@ t.test('peers', async t => {
   )
 })
 
+t.test('compaction', async t => {
+  const args = ['--smoke', '--rows', 'latency,many-keys', '--servers', 'ringmq']
+  const { stdout } = await runProgram(process.execPath, [join('bench', 'compaction', 'run.ts'), ...args], {
+    withinMs: 300_000
+  })
+  t.match(stdout, /^ {2}another topic, p50 \/ p99 ms before, during and after: \d/m)
+  t.equal(stdout.match(/ CPU s .*; the table is right$/gm)?.length, 2)
+})
+
 t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compare with' }, async t => {
   const { stdout } = await runProgram(process.execPath, [join('bench', 'compare.ts'), '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| one-record (\| [^|]+){5}\|\n\| batches (\| [^|]+){5}\|$/m)
