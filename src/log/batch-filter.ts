@@ -115,6 +115,7 @@ export class BatchFilter {
     const records = this.#records
     // Keep all tombstones after an unreadable batch, because that batch may hold the values that they delete.
     const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
+    this.#keys.prefetch(records)
     for (let index = 0; index < records.count; index++) {
       const offset = base + records.offsetDelta(index)
       if (offset >= this.#mapEnd) return

@@ -129,6 +129,7 @@ export class Cleaning implements CleanerTurn {
     const records = this.#records
     if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset) || !records.open(batch)) return to
     const base = baseOffsetOf(batch, 0)
+    keys.prefetch(records)
     for (let index = 0; index < records.count; index++) {
       const offset = base + records.offsetDelta(index)
       const keyBytes = records.keyBytes(index)

@@ -9,6 +9,7 @@
  * The slots take at most an eighth of the memory, so 128 MiB hold 2.6 million keys of 36 bytes.
  */
 import { assert } from '../base/assert.ts'
+import type { KeyedRecords } from '../record/keyed-records.ts'
 
 const headerWords = 2
 const loadMax = 0.75
@@ -30,6 +31,8 @@ export class KeyMap {
   #used = 1
   #size = 0
   #firstOffset = 0
+  /** Receives what {@link prefetch} reads, so that the compiler keeps the reads. */
+  #fetched = new Int32Array(0)
 
   /** @param keysMax  an upper bound on the number of keys, so that a small round allocates only a small hash table */
   constructor ({ bytesMax, keysMax, seed }: { bytesMax: number, keysMax: number, seed: number }) {
@@ -62,6 +65,26 @@ export class KeyMap {
   get (view: DataView, at: number, length: number): number {
     const entry = this.#slots[this.#find(view, at, length)]!
     return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
+  }
+
+  /**
+   * Loads the slots and entries of a batch's keys into the processor's cache, and changes nothing. A lookup in a large
+   * map waits for two cache misses in a row, whereas the misses of these short loops overlap.
+   */
+  prefetch (records: KeyedRecords): void {
+    const { view, count } = records
+    if (this.#fetched.length < count) this.#fetched = new Int32Array(count)
+    const fetched = this.#fetched
+    const slots = this.#slots
+    const words = this.#words
+    for (let i = 0; i < count; i++) fetched[i] = hash(view, records.keyAt(i), records.keyBytes(i), this.#seed)
+    for (let i = 0; i < count; i++) fetched[i] = slots[fetched[i]! & slots.length - 1]!
+    for (let i = 0; i < count; i++) {
+      const entry = fetched[i]!
+      // An entry may end in the next cache line.
+      const last = Math.min(entry + 1 + (records.keyBytes(i) + 3 >>> 2), words.length - 1)
+      fetched[i] = words[entry]! ^ words[last]!
+    }
   }
 
   /** Frees the memory immediately, because an idle thread may not collect garbage for a long time. */
