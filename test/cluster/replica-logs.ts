@@ -1,9 +1,11 @@
 /**
  * Compares what brokers that were stopped have on their disks: at one offset all replicas must hold the same batch of
- * the same term, whatever any client ever read. Raft calls this log matching.
+ * the same term, whatever any client ever read. Raft calls this log matching. Replicas compact at their own pace, so
+ * in a compacted log only the terms are compared.
  */
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { cleanedName } from '../../src/log/cleaned-file.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -18,6 +20,7 @@ import {
 interface StoredBatch {
   readonly baseOffset: number
   readonly end: number
+  readonly term: number
   readonly identity: string
   /** That clients get. */
   readonly messages: number
@@ -44,6 +47,7 @@ export function compareReplicas (
   let compared = 0
   const folders = new Set(dataDirs.flatMap(dataDir => foldersIn(dataDir)))
   for (const folder of folders) {
+    const isCompacted = dataDirs.some(dataDir => existsSync(join(dataDir, 'topics', folder, cleanedName)))
     const reference = new Map<number, { batch: StoredBatch, dataDir: string }>()
     for (const dataDir of dataDirs) {
       if (!foldersIn(dataDir).includes(folder)) continue
@@ -56,9 +60,11 @@ export function compareReplicas (
           continue
         }
         compared++
-        if (other.batch.identity !== batch.identity && problems.length < problemsMax) {
+        const differs = isCompacted ? other.batch.term !== batch.term : other.batch.identity !== batch.identity
+        if (differs && problems.length < problemsMax) {
           problems.push(
-            `${folder} differs at offset ${batch.baseOffset}: ${batch.identity} in ${dataDir}, ${other.batch.identity} in ${other.dataDir}`
+            `${folder} differs at offset ${batch.baseOffset}: ${batch.identity} in ${dataDir}, ` +
+              `${other.batch.identity} in ${other.dataDir}`
           )
         }
       }
@@ -91,21 +97,28 @@ function foldersIn (dataDir: string): string[] {
   }
 }
 
-/** The batches of one replica, in order, up to the space that is only reserved. */
 function* batchesIn (folder: string): Generator<StoredBatch> {
+  for (const batch of storedBatches(folder)) {
+    const end = nextOffsetOf(batch, 0)
+    const term = leaderEpochOf(batch, 0)
+    yield {
+      baseOffset: baseOffsetOf(batch, 0),
+      end,
+      term,
+      identity: `term ${term} crc ${crcOf(batch, 0).toString(16)} to ${end - 1}`,
+      messages: isControl(batch, 0) ? 0 : recordCountOf(batch, 0)
+    }
+  }
+}
+
+/** Yields the batches of one replica in order, up to the space that is only reserved. */
+export function* storedBatches (folder: string): Generator<Uint8Array> {
   for (const file of readdirSync(folder).filter(name => name.endsWith('.log')).sort()) {
     const bytes = readFileSync(join(folder, file))
     for (let at = 0; at + batchHeaderBytes <= bytes.length;) {
       const size = batchBytesOf(bytes, at)
       if (size < batchHeaderBytes || at + size > bytes.length) break
-      yield {
-        baseOffset: baseOffsetOf(bytes, at),
-        end: nextOffsetOf(bytes, at),
-        identity: `term ${leaderEpochOf(bytes, at)} crc ${crcOf(bytes, at).toString(16)} to ${
-          nextOffsetOf(bytes, at) - 1
-        }`,
-        messages: isControl(bytes, at) ? 0 : recordCountOf(bytes, at)
-      }
+      yield bytes.subarray(at, at + size)
       at += size
     }
   }

@@ -11,13 +11,14 @@ import { fileURLToPath } from 'node:url'
 import { currentCommit, median } from '../../bench/harness.ts'
 import { Campaign } from './campaign.ts'
 import { cases as loadCases, longOnly } from './cases.ts'
+import { compactionCases } from './compaction/cases.ts'
 import { delayedCases } from './delayed/cases.ts'
 import { enterNamespaces, isInside } from './namespaces.ts'
 import { openNetwork, type NetworkKind } from './network.ts'
 import { faultOptions } from './options.ts'
 
 const options = faultOptions(process.argv.slice(2))
-const cases = { ...loadCases, ...delayedCases }
+const cases = { ...loadCases, ...delayedCases, ...compactionCases }
 const isMeant = (name: string, wanted: string): boolean => name === wanted || name.startsWith(`${wanted}-`)
 const unknown = options.cases.filter(wanted => !Object.keys(cases).some(name => isMeant(name, wanted)))
 if (unknown.length > 0) throw new Error(`--cases ${unknown.join()}: there are ${Object.keys(cases).join()}`)

@@ -13,7 +13,9 @@ import { Stage } from './stage.ts'
 
 export interface DelayedCase {
   readonly about: string
-  readonly needs: 'three brokers' | 'small disk'
+  readonly needs?: 'three brokers' | 'small disk'
+  /** Further flags for all brokers. */
+  readonly flags?: readonly string[]
   /** Returns what happened, in words. @throws with what is wrong */
   readonly show: (stage: Stage) => Promise<string>
 }
@@ -57,8 +59,8 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
   }
 }
 
-export async function runDelayed ({ needs, show }: DelayedCase, options: RoundOptions): Promise<DelayedResult> {
-  await using stage = await Stage.open({ ...options, smallDisks: needs === 'small disk' })
+export async function runDelayed ({ needs, flags, show }: DelayedCase, options: RoundOptions): Promise<DelayedResult> {
+  await using stage = await Stage.open({ ...options, flags, smallDisks: needs === 'small disk' })
   const memory = new MemoryWatch(() => stage.cluster.memory)
   try {
     const summary = await show(stage)

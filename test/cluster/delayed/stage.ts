@@ -13,6 +13,7 @@ import { Topic } from './topic.ts'
 export interface StageOptions extends Pick<RoundOptions, 'network' | 'seed' | 'root' | 'messages' | 'say'> {
   /** Each broker has a small disk of its own. */
   readonly smallDisks: boolean
+  readonly flags?: readonly string[] | undefined
 }
 
 const defaultPartitions = 6
@@ -67,7 +68,7 @@ export class Stage implements AsyncDisposable {
         network,
         folder,
         root,
-        flags,
+        flags: [...flags, ...options.flags ?? []],
         each: i => ({ dataDir: join(dataDir(i), 'data'), env: { RINGMQ_JOBS_PORT: String(jobsPorts[i]) } })
       })
       return new Stage(cluster, folder, disks, jobsPorts, options)
@@ -97,7 +98,7 @@ export class Stage implements AsyncDisposable {
   }
 
   /** The index of the broker that leads some partition. @throws when there is none for a minute */
-  async someLeader ({ name: topic, partitions }: Topic): Promise<number> {
+  async someLeader ({ name: topic, partitions }: Pick<Topic, 'name' | 'partitions'>): Promise<number> {
     const partition = this.below(partitions)
     let leader: number | undefined
     await this.cluster.eventually(`partition ${partition} has a leader`, healthyMsMax, async () => {

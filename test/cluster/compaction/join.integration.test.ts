@@ -1,0 +1,5 @@
+/** One cycle of the case: `npm run test:cluster -- --cases compaction-join` runs more. */
+import { testBriefly } from '../delayed/short-round.ts'
+import { compactionCases } from './cases.ts'
+
+testBriefly('compaction-join', compactionCases['compaction-join']!, 3)
