@@ -63,7 +63,7 @@ type Preparation = () => Promise<Readonly<Record<string, string>> | void>
  */
 const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^(create-topic|topic create) /, async () => {
-    await run('delete-topic --topic demo')
+    for (const topic of ['demo', 'prices']) await run(`delete-topic --topic ${topic}`)
   }],
   [/^consume /, async () => {
     await run('produce --topic demo --partition 0 --message hello --count 200')
