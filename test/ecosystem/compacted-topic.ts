@@ -8,6 +8,7 @@ import {
   batchHeaderBytes,
   isControl,
   isHidden,
+  producerIdOf,
   recordCountOf
 } from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
@@ -49,7 +50,8 @@ export class CompactedTopic {
 
   /**
    * Waits until all that was written before the call is clean on every replica: no key occurs twice, and no tombstone
-   * or transaction marker is left. The newest tombstone or marker of a partition goes only after a further write.
+   * or transaction marker is left, apart from each producer's last. The newest tombstone of a partition goes only after
+   * a further write.
    */
   async becomesClean (): Promise<void> {
     const { partitions } = await this.#rig.eventually(async () =>
@@ -63,13 +65,13 @@ export class CompactedTopic {
     })
   }
 
-  /** Returns the sum of the offsets of each replica's oldest transaction marker. It grows whenever one purges. */
+  /** Returns the sum of the offsets of each replica's oldest removable marker. It grows whenever a replica purges. */
   async purgeProgress (): Promise<number> {
     return await this.#rig.eventually(() =>
       this.#replicas.reduce((sum, { folder }) => {
-        const marker = batchesIn(folder).find(batch => isMarker(batch, 0))
-        assert.ok(marker, `${folder} has no transaction marker`)
-        return sum + baseOffsetOf(marker, 0)
+        const offset = firstRemovableMarker(folder)
+        assert.ok(offset < Infinity, `${folder} has no removable transaction marker`)
+        return sum + offset
       }, 0)
     )
   }
@@ -84,13 +86,21 @@ export class CompactedTopic {
   }
 }
 
-/** Returns the offset of the first batch below `end` that is a marker, or has a tombstone or a repeated key. */
+/** Compaction keeps each producer's last marker. Returns the offset of the first other one, or Infinity. */
+function firstRemovableMarker (folder: string): number {
+  const markers = batchesIn(folder).filter(batch => isMarker(batch, 0))
+  const byProducer = Map.groupBy(markers, batch => producerIdOf(batch, 0))
+  return Math.min(...byProducer.values().filter(({ length }) => length > 1).map(([first]) => baseOffsetOf(first!, 0)))
+}
+
+/** Returns the offset of a batch below `end` that is a removable marker, or has a tombstone or a repeated key. */
 function firstRemovable (folder: string, end: number): number | undefined {
+  const marker = firstRemovableMarker(folder)
+  if (marker < end) return marker
   const keys = new Set<string>()
   for (const batch of batchesIn(folder)) {
     const offset = baseOffsetOf(batch, 0)
     if (offset >= end) break
-    if (isMarker(batch, 0)) return offset
     if (isControl(batch, 0)) continue
     for (const { key, value } of readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0))) {
       const text = Buffer.from(key!).toString('latin1')
