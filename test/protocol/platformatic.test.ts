@@ -478,9 +478,14 @@ t.test('its produce requests', t => {
 
 /**
  * Where it differs from Kafka: two fields are swapped; fields are read that came with version 3; a field of version 1
- * is not read.
+ * is not read; an error message is read that the response does not have.
  */
-const wrong = new Set(['offsetForLeaderEpoch 4', 'describeConfigs 2', 'alterPartitionReassignments 1'])
+const wrong = new Set([
+  'offsetForLeaderEpoch 4',
+  'describeConfigs 2',
+  'alterPartitionReassignments 1',
+  'listTransactions 2'
+])
 
 /**
  * It throws on error codes and texts, and opens records: those stay empty here. So do tagged fields: it takes their

@@ -965,6 +965,15 @@ const adminProbes: readonly Probe[] = [
     none: () => ({ topics: [] }),
     all: () => ({ topics: null })
   }),
+  ...of('describeAcls', { all: () => anyAcl }),
+  ...of('createAcls', {
+    one: ({ topic }) => ({
+      creations: [
+        { resourceType: 2, resourceName: topic, principal: 'User:anna', host: '*', operation: 3, permissionType: 3 }
+      ]
+    })
+  }),
+  ...of('deleteAcls', { all: () => ({ filters: [anyAcl] }) }),
   ...of('describeQuorum', {
     'of the metadata': () => ({ topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }] }),
     'of a topic': ({ topic }) => ({ topics: [{ name: topic, partitions: [{ index: 0 }] }] })
@@ -993,6 +1002,17 @@ const adminProbes: readonly Probe[] = [
     }]
   })
 ]
+
+/** A filter that matches every ACL. */
+const anyAcl = {
+  resourceType: 1,
+  resourceName: null,
+  patternType: 1,
+  principal: null,
+  host: null,
+  operation: 1,
+  permissionType: 1
+}
 
 export const probes: readonly Probe[] = [
   ...topicProbes,
