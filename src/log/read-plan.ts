@@ -3,6 +3,7 @@
  * it.
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
+import { baseOffsetOf } from '../record/record-batch.ts'
 import { type AbortedRange, noneAborted } from './aborted-range.ts'
 import type { Segment } from './segment.ts'
 
@@ -75,7 +76,8 @@ export function planRead (
     indexed: exact || segment.index !== undefined,
     version: segment.version,
     bytes: segment.writtenSize - position,
-    offset,
+    // `memory` skips leading hidden batches. A reader that started beyond its offset would take the plan for stale.
+    offset: exact ? Math.max(offset, baseOffsetOf(memory, 0)) as Offset : offset,
     endOffset,
     highWatermark,
     hot: position >= segment.coldEnd && segment === newest && position >= segment.size - hotBytes,

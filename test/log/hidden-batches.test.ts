@@ -215,3 +215,18 @@ t.test('a compacted log knows its visible end after a restart, wherever its unco
       await host.log.close()
     })
   ))
+
+t.test('a plan that begins behind hidden batches in memory reads the same from the file on another thread', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk })
+  const reader = new SegmentReader({ disk })
+  host.append(hidden(4, 30))
+  host.append(batchOf(1, 10))
+  await host.flush()
+  const plan = host.log.read(0 as Offset, 1 << 20, host.log.highWatermark)!
+  t.ok(plan.memory)
+  const bytes = await readPlan(reader, directory, { ...plan, memory: undefined }, 1 << 20)
+  t.same(splitBatches(bytes).map(({ base }) => base), [4])
+  await host.log.close()
+  await reader.close()
+})
