@@ -24,10 +24,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   protocol: ['base', 'record'],
   replica: ['base', 'record', 'disk', 'log', 'raft', 'runtime'],
   pending: ['base', 'record'],
-  actors: ['base', 'record', 'log', 'raft', 'runtime', 'replica', 'pending'],
-  net: ['base', 'protocol', 'runtime'],
+  sasl: ['base'],
+  security: ['base', 'sasl'],
+  actors: ['base', 'record', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
+  net: ['base', 'protocol', 'runtime', 'sasl', 'security'],
   discovery: ['base', 'disk'],
-  client: ['base', 'record', 'protocol'],
+  client: ['base', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'client']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */

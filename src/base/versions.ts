@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 9 } as const
+export const featureRange = { min: 1, max: 10 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -41,6 +41,12 @@ export const compactionLevel = 9
 /** From this level on, the metadata stores broker settings. Earlier versions do not know that record. */
 export const brokerConfigLevel = 9
 
+/**
+ * From this level on, the metadata stores users, ACLs, quotas and further listeners, and brokers ask each other for
+ * offsets over their links instead of their client ports.
+ */
+export const securityLevel = 10
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -54,5 +60,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   6: 'ordered messages',
   7: 'deduplication of messages',
   8: 'postponed jobs, and a count of the crashes of each job',
-  9: 'log compaction, log-append timestamps, and replication throttles'
+  9: 'log compaction, log-append timestamps, and replication throttles',
+  10: 'users, ACLs, quotas and several listeners'
 }
