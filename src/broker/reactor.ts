@@ -60,6 +60,7 @@ import { ReplicaFactory } from './replica-factory.ts'
 import { CleanerQueue } from './cleaner-queue.ts'
 import { SharedSlots } from '../runtime/shared-slots.ts'
 import { Scans } from './scans.ts'
+import { type Audit, noAudit } from '../security/audit.ts'
 
 /**
  * The bytes that one thread's connections may have in flight to one partition. The number of requests is limited to the
@@ -121,6 +122,7 @@ class Reactor {
   readonly #metrics: MetricRow
   readonly #topicMetrics: TopicMetrics
   readonly #logger: Logger
+  readonly #audit: Audit = noAudit
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -290,6 +292,7 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
+      audit: this.#audit,
       credits: new Credits({
         countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
         bytesMax: creditBytesMax

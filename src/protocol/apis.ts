@@ -31,6 +31,7 @@ import { describeTransactions } from './apis/describe-transactions.ts'
 import { drainBroker } from './apis/drain-broker.ts'
 import { electLeaders } from './apis/elect-leaders.ts'
 import { endTxn } from './apis/end-txn.ts'
+import { explainAccess } from './apis/explain-access.ts'
 import { fetch } from './apis/fetch.ts'
 import { findCoordinator } from './apis/find-coordinator.ts'
 import { halfCheck } from './apis/half-check.ts'
@@ -61,10 +62,12 @@ import { offsetForLeaderEpoch } from './apis/offset-for-leader-epoch.ts'
 import { orderedProduce } from './apis/ordered-produce.ts'
 import { orderedSlots } from './apis/ordered-slots.ts'
 import { produce } from './apis/produce.ts'
+import { securityStatus } from './apis/security-status.ts'
 import { syncGroup } from './apis/sync-group.ts'
 import { txnOffsetCommit } from './apis/txn-offset-commit.ts'
 import { unregisterBroker } from './apis/unregister-broker.ts'
 import { updateFeatures } from './apis/update-features.ts'
+import { whoAmI } from './apis/who-am-i.ts'
 import { writeTxnMarkers } from './apis/write-txn-markers.ts'
 
 export const apis = {
@@ -131,8 +134,11 @@ export const apis = {
   jobFinish,
   jobFind,
   jobTubes,
+  whoAmI,
   clusterStatus,
-  drainBroker
+  drainBroker,
+  securityStatus,
+  explainAccess
 } as const
 
 export type Apis = typeof apis

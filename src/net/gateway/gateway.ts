@@ -23,6 +23,7 @@ import {
 } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
+import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
 import type { ActorRequest } from './actor-request.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
@@ -57,6 +58,7 @@ export interface GatewayOptions {
    */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
+  readonly audit?: Audit
 }
 
 /** The server of one client protocol on this thread. */
@@ -106,6 +108,7 @@ export class Gateway implements Actor {
   readonly self: ActorId
   readonly controller: ActorId
   readonly links: ActorId
+  readonly audit: Audit
   readonly metadata = new MetadataCache()
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
@@ -123,10 +126,11 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, incarnation, controller, groups, links, runtime, credits }: GatewayOptions) {
+  constructor ({ self, incarnation, controller, groups, links, runtime, credits, audit }: GatewayOptions) {
     this.self = self
     this.controller = controller
     this.links = links
+    this.audit = audit ?? noAudit
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits

@@ -1,0 +1,48 @@
+/**
+ * Describes the security of the broker that is asked, over all its threads. It needs Describe on the cluster. Times are
+ * milliseconds since 1970.
+ */
+import { defineApi } from '../api.ts'
+import { array, int16, int32, int64, string } from '../schema.ts'
+
+export const securityStatus = defineApi({
+  key: 10062,
+  name: 'securityStatus',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {},
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    nodeId: int32().or(-1),
+    /** The broker's `security.mode`: `off`, `migrate` or `on`. */
+    mode: string().or(''),
+    featureLevel: int16().or(0),
+    /** The offset of the metadata log up to which every thread has applied users and ACLs, or -1 if it is unknown. */
+    appliedOffset: int64().or(-1),
+    /** The certificates in use. `file` is the name of the file that holds one. */
+    certificates: array({ file: string(), subject: string(), expiresMs: int64() }).or([]),
+    /** What the mode `migrate` has tolerated since the broker started: first the open connections, then the newest. */
+    findings: array({
+      /** `plaintext-link`, `plaintext-client`, `anonymous-client` or `would-deny`. */
+      kind: string(),
+      host: string(),
+      /** Empty for a link. */
+      listener: string(),
+      /** `principal`, `operation` and `resource` (such as `Topic:orders`) are set only for `would-deny`. */
+      principal: string(),
+      operation: string(),
+      resource: string(),
+      /** The number of connections that are open now. */
+      open: int32(),
+      /** The number of connections or denials in total. */
+      count: int64(),
+      lastMs: int64()
+    }).or([]),
+    /** The number of findings that did not fit into the list. */
+    omitted: int64().or(0),
+    /** The number of events that are missing from the audit log. */
+    auditLost: int64().or(0)
+  }
+})

@@ -1,0 +1,67 @@
+/**
+ * The interface through which a thread reports security events. No method throws or waits, and every method is cheap
+ * enough for events that a client can cause at any rate. Callers must not pass secrets.
+ */
+
+/** The client that caused an event. */
+export interface AuditedClient {
+  /** After a failed login, the principal that the client claimed, or empty if there is none. */
+  readonly principal: string
+  readonly host: string
+  /** The name of the listener. */
+  readonly listener: string
+}
+
+export interface Login {
+  readonly mechanism: string
+  /** The cause, if the login failed. Unlike the response to the client, it may tell whether the user exists. */
+  readonly failure?: string | undefined
+}
+
+export interface Denial {
+  /** The name of an API, a beanstalkd command or an HTTP route. */
+  readonly api: string
+  /** Such as `Read`. */
+  readonly operation: string
+  /** Such as `Topic:orders`. */
+  readonly resource: string
+  /** The text of the ACL that denies, or undefined if no ACL matches. */
+  readonly acl?: string | undefined
+  /** False if the mode `migrate` served the request nevertheless. */
+  readonly isEnforced: boolean
+}
+
+/** An administrative change, such as a deleted topic or a new user. */
+export interface Change {
+  readonly api: string
+  readonly resource: string
+  /** What was changed, if the API and the resource do not say it. */
+  readonly detail?: string | undefined
+  /** The name of the error, if the change failed. */
+  readonly failure?: string | undefined
+}
+
+/** A connection that the mode `migrate` accepts and `on` would reject. */
+export interface InsecureConnection {
+  readonly kind: 'plaintext-link' | 'plaintext-client' | 'anonymous-client'
+  /** The remote address, without a port. */
+  readonly host: string
+  /** The name of the listener, or empty for a link. */
+  readonly listener: string
+}
+
+export interface Audit {
+  login(client: AuditedClient, login: Login): void
+  denial(client: AuditedClient, denial: Denial): void
+  change(client: AuditedClient, change: Change): void
+  /**
+   * Lists a connection in the security status.
+   * @returns a function to call when the connection closes; further calls have no effect
+   */
+  insecure(connection: InsecureConnection): () => void
+}
+
+const ignore = (): void => {}
+
+/** The audit of a broker whose security is off. */
+export const noAudit: Audit = { login: ignore, denial: ignore, change: ignore, insecure: () => ignore }
