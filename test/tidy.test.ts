@@ -117,6 +117,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:net': ['src/net/', 'src/client/cluster/connection.ts', 'src/cli/bench/beanstalk.ts', 'src/disk/folder-lock.ts'],
   'node:crypto': [
     'src/base/prng.ts',
+    'src/sasl/scram-keys.ts',
     'src/jobs/broker-storage.ts',
     'src/disk/folder-lock.ts',
     'src/discovery/membership.ts'

@@ -62,6 +62,8 @@ import { offsetForLeaderEpoch } from './apis/offset-for-leader-epoch.ts'
 import { orderedProduce } from './apis/ordered-produce.ts'
 import { orderedSlots } from './apis/ordered-slots.ts'
 import { produce } from './apis/produce.ts'
+import { saslAuthenticate } from './apis/sasl-authenticate.ts'
+import { saslHandshake } from './apis/sasl-handshake.ts'
 import { securityStatus } from './apis/security-status.ts'
 import { syncGroup } from './apis/sync-group.ts'
 import { txnOffsetCommit } from './apis/txn-offset-commit.ts'
@@ -84,6 +86,7 @@ export const apis = {
   syncGroup,
   describeGroups,
   listGroups,
+  saslHandshake,
   apiVersions,
   createTopics,
   deleteTopics,
@@ -101,6 +104,7 @@ export const apis = {
   describeConfigs,
   alterConfigs,
   describeLogDirs,
+  saslAuthenticate,
   createPartitions,
   deleteGroups,
   electLeaders,

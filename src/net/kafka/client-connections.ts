@@ -2,6 +2,7 @@
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { anonymousCaller, hostOf } from '../../security/caller.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
@@ -81,6 +82,7 @@ export class ClientConnections {
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
+    session.caller = anonymousCaller({ host: hostOf(remote), listener: 'default', isTls: false })
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
   }
 

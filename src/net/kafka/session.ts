@@ -3,6 +3,7 @@ import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
+import { anonymousCaller, type Caller } from '../../security/caller.ts'
 import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { FetchSession } from './fetch-session.ts'
@@ -25,6 +26,8 @@ const softwareWithoutTags = 'platformatic-kafka'
 /** The client whose subscription patterns skip internal topics, as its `exclude.internal.topics` is on by default. */
 const softwareSkippingInternal = 'apache-kafka-java'
 
+const unknownCaller = anonymousCaller({ host: '', listener: '', isTls: false })
+
 /** The server that handles the requests of all sessions of a thread. */
 export interface SessionHost {
   /** As {@link ConnectionOwner.handleFrame}. */
@@ -46,6 +49,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   fetchSession: FetchSession | undefined
   readonly redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
+  /** Who sends the requests. It is final before the first request reaches a handler. */
+  caller: Caller = unknownCaller
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
