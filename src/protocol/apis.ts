@@ -3,8 +3,10 @@ import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts'
+import { alterClientQuotas } from './apis/alter-client-quotas.ts'
 import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
+import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
 import { clusterStatus } from './apis/cluster-status.ts'
 import { createAcls } from './apis/create-acls.ts'
@@ -20,6 +22,7 @@ import { deleteGroups } from './apis/delete-groups.ts'
 import { deleteRecords } from './apis/delete-records.ts'
 import { deleteTopics } from './apis/delete-topics.ts'
 import { describeAcls } from './apis/describe-acls.ts'
+import { describeClientQuotas } from './apis/describe-client-quotas.ts'
 import { describeCluster } from './apis/describe-cluster.ts'
 import { describeConfigs } from './apis/describe-configs.ts'
 import { describeGroups } from './apis/describe-groups.ts'
@@ -28,6 +31,7 @@ import { describeProducers } from './apis/describe-producers.ts'
 import { describeQuorum } from './apis/describe-quorum.ts'
 import { describeTopicPartitions } from './apis/describe-topic-partitions.ts'
 import { describeTransactions } from './apis/describe-transactions.ts'
+import { describeUserScramCredentials } from './apis/describe-user-scram-credentials.ts'
 import { drainBroker } from './apis/drain-broker.ts'
 import { electLeaders } from './apis/elect-leaders.ts'
 import { endTxn } from './apis/end-txn.ts'
@@ -112,6 +116,10 @@ export const apis = {
   alterPartitionReassignments,
   listPartitionReassignments,
   offsetDelete,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
   describeQuorum,
   updateFeatures,
   describeCluster,

@@ -99,6 +99,11 @@ export class Reader {
     return b[i]! << 24 | b[i + 1]! << 16 | b[i + 2]! << 8 | b[i + 3]!
   }
 
+  float64 (): number {
+    const i = this.#take(8)
+    return new DataView(this.bytes.buffer, this.bytes.byteOffset + i, 8).getFloat64(0)
+  }
+
   /** @throws ProtocolError  the value is not a safe integer; no counter or timestamp reaches 2^53 */
   int64 (): number {
     const high = this.int32()

@@ -27,6 +27,7 @@ export type Type =
       'int32' |
       'int64' |
       'saturatedInt64' |
+      'float64' |
       'uuid' |
       'string' |
       'byteString'
@@ -144,6 +145,7 @@ export const int32 = (): Field<number> => field({ kind: 'int32' }, 0)
 export const int64 = (): Field<number> => field({ kind: 'int64' }, 0)
 /** An int64 that users choose, such as a timestamp to search for. Reading clamps it to the safe integers. */
 export const saturatedInt64 = (): Field<number> => field({ kind: 'saturatedInt64' }, 0)
+export const float64 = (): Field<number> => field({ kind: 'float64' }, 0)
 /** A UUID, represented as 32 hex digits. */
 export const uuid = (): Field<string> => field({ kind: 'uuid' }, zeroUuid)
 /** A string of at most 32767 bytes of UTF-8. */

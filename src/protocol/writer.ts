@@ -156,6 +156,11 @@ export class Writer {
     this.#position = i + 4
   }
 
+  float64 (value: number): void {
+    this.#reserve(8)
+    this.#position = this.#block.writeDoubleBE(value, this.#position)
+  }
+
   /** @param value  a safe integer */
   int64 (value: number): void {
     const low = value >>> 0

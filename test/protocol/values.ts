@@ -52,6 +52,8 @@ export function sampleOf (fields: Fields, version: number, kind: 'full' | 'spars
         return kind === 'sparse' ? -1 : 0x1000000 + count
       case 'int64':
         return kind === 'sparse' ? -1 : 0x10000000000000 + count
+      case 'float64':
+        return kind === 'sparse' ? -1 : 1000.5 + count
       case 'saturatedInt64':
         return kind === 'sparse' ? -1 : 0x10000000000000 + count
     }
@@ -107,6 +109,8 @@ function anyValue (field: AnyField, version: number): fc.Arbitrary<unknown> {
       case 'int64':
       case 'saturatedInt64':
         return anySafe
+      case 'float64':
+        return fc.double({ noNaN: true })
       case 'uuid':
         return anyUuid
       case 'string':

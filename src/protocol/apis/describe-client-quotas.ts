@@ -1,0 +1,27 @@
+/** Lists the client quotas whose entities match all components of a filter. */
+import { defineApi } from '../api.ts'
+import { quotaEntity } from '../quota.ts'
+import { array, bool, float64, int8, int16, int32, string } from '../schema.ts'
+
+export const describeClientQuotas = defineApi({
+  key: 48,
+  name: 'describeClientQuotas',
+  versions: [0, 1],
+  flexibleSince: 1,
+  request: {
+    components: array({
+      entityType: string(),
+      /** 0 matches the name in `match`, 1 the default, and 2 both the default and any name. */
+      matchType: int8(),
+      match: string().nullable()
+    }),
+    /** Whether to leave out entities that also have types that no component names. */
+    strict: bool()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    entries: array({ entity: quotaEntity, values: array({ key: string(), value: float64() }) }).nullable()
+  }
+})
