@@ -99,6 +99,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   commander: ['src/cli/'],
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
+  '@peculiar/x509': ['src/cli/security/authority.ts'],
+  'reflect-metadata': ['src/cli/security/authority.ts'],
   'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts'],
   'node:fs': [
     'src/disk/disk.ts',
@@ -114,8 +116,15 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql-connection.ts'],
   'node:sqlite': ['src/jobs/sqlite-storage.ts'],
-  'node:net': ['src/net/', 'src/client/cluster/connection.ts', 'src/cli/bench/beanstalk.ts', 'src/disk/folder-lock.ts'],
+  'node:net': [
+    'src/net/',
+    'src/client/cluster/connection.ts',
+    'src/cli/bench/beanstalk.ts',
+    'src/cli/security/',
+    'src/disk/folder-lock.ts'
+  ],
   'node:crypto': [
+    'src/cli/security/',
     'src/base/prng.ts',
     'src/sasl/scram-keys.ts',
     'src/jobs/broker-storage.ts',

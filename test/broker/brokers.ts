@@ -19,6 +19,11 @@ interface Status {
  */
 const raftElectionRtt = 40
 
+/** Returns the JSON at a path of a broker's HTTP port. */
+type GetJson = (broker: Broker, path: string) => Promise<unknown>
+
+const getPlainJson: GetJson = async ({ address }, path) => await (await fetch(`http://${address}${path}`)).json()
+
 export class Brokers {
   readonly #t: Test
   readonly #folder: string
@@ -26,8 +31,10 @@ export class Brokers {
   readonly running = new Map<number, Broker>()
   readonly raftPorts: number[]
   readonly #options: BrokerOptions
+  readonly #getJson: GetJson
 
-  private constructor (t: Test, folder: string, ports: number[], options: BrokerOptions) {
+  private constructor (t: Test, folder: string, ports: number[], options: BrokerOptions, getJson: GetJson) {
+    this.#getJson = getJson
     this.#t = t
     this.#folder = folder
     this.#options = options
@@ -35,13 +42,14 @@ export class Brokers {
     this.raftPorts = [...ports]
   }
 
-  static async three (t: Test, options: BrokerOptions = {}): Promise<Brokers> {
-    const brokers = new Brokers(
-      t,
-      await temporaryFolder(t),
-      await Promise.all([freePort(), freePort(), freePort()]),
-      options
-    )
+  /** None of them runs yet. */
+  static async stopped (t: Test, options: BrokerOptions = {}, getJson = getPlainJson): Promise<Brokers> {
+    const folder = await temporaryFolder(t)
+    return new Brokers(t, folder, await Promise.all([freePort(), freePort(), freePort()]), options, getJson)
+  }
+
+  static async three (t: Test, options: BrokerOptions = {}, getJson = getPlainJson): Promise<Brokers> {
+    const brokers = await Brokers.stopped(t, options, getJson)
     await Promise.all([0, 1, 2].map(async index => await brokers.start(index)))
     await brokers.live()
     return brokers
@@ -55,11 +63,11 @@ export class Brokers {
     const broker = await startBroker({
       threads: 1,
       raftElectionRtt,
+      jobsPort: await freePort(),
       ...this.#options,
       ...options,
       nodeId: `b${index}`,
       port: 0,
-      jobsPort: await freePort(),
       loggingLevel: 'fatal',
       dataDir: this.dataDir(index, folder),
       raftAddr: `127.0.0.1:${this.raftPorts[index]}`,
@@ -75,7 +83,7 @@ export class Brokers {
   }
 
   async status (index: number): Promise<Status> {
-    return await (await fetch(`http://${this.running.get(index)!.address}/cluster/status`)).json() as Status
+    return await this.#getJson(this.running.get(index)!, '/cluster/status') as Status
   }
 
   /** Each of those that run sees all three, where they are. */
