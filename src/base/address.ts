@@ -39,6 +39,13 @@ export function parseAddress (text: string): HostPort | undefined {
   return host === undefined || !(port >= 1 && port <= 65535) ? undefined : { host, port }
 }
 
+/** As {@link parseAddress}, but also accepts port 0, for which the operating system chooses a free one. */
+export function parseBindAddress (text: string): HostPort | undefined {
+  if (!text.endsWith(':0')) return parseAddress(text)
+  const address = parseAddress(`${text.slice(0, -1)}1`)
+  return address === undefined ? undefined : { host: address.host, port: 0 }
+}
+
 export function formatAddress ({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -38,7 +38,8 @@ export type ReactorSpec =
    */
   {
     readonly type: 'listener'
-    readonly clients: 'kafka' | 'jobs'
+    /** The name of one of the configuration's listeners. */
+    readonly name: string
     readonly host: string
     readonly port: number
     readonly reusePort: boolean

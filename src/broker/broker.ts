@@ -8,6 +8,7 @@
  */
 import { availableParallelism, hostname } from 'node:os'
 import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
+import { defaultJobsListenerName, defaultListenerName } from '../base/config/listeners.ts'
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { ThreadIndex } from '../base/domain/ids.ts'
@@ -458,7 +459,7 @@ async function placeActors (
       (_, thread) =>
         place(listenerName(thread), {
           type: 'listener',
-          clients: 'kafka',
+          name: defaultListenerName,
           host: config.bindAddr,
           port,
           reusePort: listeners > 1
@@ -467,7 +468,7 @@ async function placeActors (
     ...threadPorts.map(async (own, thread) =>
       await place(threadListenerName(thread), {
         type: 'listener',
-        clients: 'kafka',
+        name: defaultListenerName,
         host: config.bindAddr,
         port: own,
         reusePort: false,
@@ -480,7 +481,7 @@ async function placeActors (
       : [
         place(jobListenerName, {
           type: 'listener',
-          clients: 'jobs',
+          name: defaultJobsListenerName,
           host: config.bindAddr,
           port: jobsPort,
           reusePort: false,

@@ -8,7 +8,7 @@ import type { DescribedSetting, ValueType } from '../base/config/setting-value.t
 import { topicSettings } from '../base/config/topic-config.ts'
 import type { BrokerIdentity } from '../net/kafka/request-context.ts'
 
-type Value = string | number | boolean | readonly string[] | null
+type Value = BrokerConfig[keyof BrokerConfig]
 
 /** Settings that have a counterpart in the broker's configuration. */
 const others: ReadonlyArray<[name: string, type: ValueType, setting: keyof BrokerConfig, doc: string]> = [
@@ -104,4 +104,4 @@ export function describedSettings (
   return new Map(settings.map(setting => [setting.name, setting]))
 }
 
-const text = (value: Value): string | null => value === '' || value === null ? null : String(value)
+const text = (value: Value): string | null => value === '' ? null : String(value)

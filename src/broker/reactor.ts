@@ -16,6 +16,7 @@ import { partitionCodecs } from '../actors/partition/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
 import { Votes } from '../replica/votes.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
+import { defaultListenerName, listenersOf } from '../base/config/listeners.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
@@ -358,9 +359,11 @@ class Reactor {
 
   /** Listens once this thread has the metadata. An earlier client would be told that its topics do not exist. */
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
-    const { clients, ofThread } = spec
+    const config = listenersOf(this.#config).find(({ name }) => name === spec.name)!
     const { clock } = this.#ports
-    let logAt = this.#context.thread === 0 && clients === 'kafka' ? clock.monotonicMs() + logWaitMs : Infinity
+    let logAt = this.#context.thread === 0 && spec.name === defaultListenerName
+      ? clock.monotonicMs() + logWaitMs
+      : Infinity
     while (this.#gateway?.metadata.ready !== true) {
       if (clock.monotonicMs() >= logAt) {
         logAt = Infinity
@@ -370,12 +373,12 @@ class Reactor {
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
       await this.#ports.sleep(listenPollMs)
     }
-    const accept = clients === 'jobs'
-      ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote)
-      : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, ofThread)
+    const accept = config.protocol === 'jobs'
+      ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote, config)
+      : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
     const listener = await openListener(spec, { ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
-    if (clients === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
+    if (config.protocol === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
     this.#listeners.push(listener)
     return { receive: () => {}, close: async () => listener.close() }
   }

@@ -1,5 +1,6 @@
 /** A network actor with real sockets and real clients, in front of partitions that do what the test says. */
 import type { Test } from 'tap'
+import { plainListener } from '../listeners.ts'
 import { partitionCodecs } from '../../src/actors/partition/codec.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
@@ -201,7 +202,7 @@ export class NetworkKit {
       port: 0,
       reusePort: false,
       onError: () => {},
-      accept: (handle, remote) => this.kafka.accept(handle, remote)
+      accept: (handle, remote) => this.kafka.accept(handle, remote, plainListener)
     })
   }
 

@@ -292,7 +292,7 @@ export class SimBroker {
       place(groupsName, { type: 'groups' }),
       place(wheelName(0), { type: 'wheel' }),
       ...raft === undefined ? [] : [place(peersName(0), { type: 'peers', listen: { ...raft.bind, reusePort: false } })],
-      place(listenerName(0), { type: 'listener', clients: 'kafka', ...client, reusePort: false })
+      place(listenerName(0), { type: 'listener', name: 'default', ...client, reusePort: false })
     ])
     this.#world.note('runs', this.number, () => `run ${incarnation.number}`)
   }

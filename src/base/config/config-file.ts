@@ -89,6 +89,15 @@ export function isClientFile (file: ConfigFile): boolean {
   return ['broker_addrs', 'command', 'log_file', 'timeout'].some(key => key in tree)
 }
 
+/** Returns the value of a flag or variable that is written in YAML or JSON, or the text itself if it is malformed. */
+export function parseText (text: string): unknown {
+  try {
+    return yaml().parse(text, { logLevel: 'error' })
+  } catch {
+    return text
+  }
+}
+
 function parseFile (file: ConfigFile): ParsedFile {
   const { name } = file
   const { LineCounter, parseDocument } = yaml()

@@ -3,6 +3,8 @@
  * description. Precedence: flag, environment, file, default.
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
+import { listenersOf } from './listeners.ts'
+import { missingSecuritySettings, securitySettings } from './security-settings.ts'
 import { suggestion } from '../text/nearest.ts'
 import {
   address,
@@ -70,7 +72,8 @@ export const settings = {
     'jobs_port',
     11300,
     integer(0, 65535),
-    'Port for beanstalkd clients; 0: none. If the default port is in use, the broker starts without it'
+    'Port for beanstalkd clients; 0: none. The broker starts without the default port if that is in use, ' +
+      'under `security.mode: on`, or if `listeners` has one for jobs'
   ),
   jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Maximum size of a job'),
   dataDir: setting(
@@ -371,6 +374,7 @@ export const settings = {
     duration(1),
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
+  ...securitySettings,
 
   compressionEnabled: setting(
     'compression_enabled',
@@ -419,12 +423,16 @@ export type SettingName = keyof typeof settings
 export type BrokerConfig = Values<typeof settings>
 
 export const settingNames = Object.keys(settings) as readonly SettingName[]
-export const settingFlag = (name: SettingName): string => '--' + settings[name].key.replaceAll(/[._]/g, '-')
-export const settingVariable = (name: SettingName): string =>
-  'RINGMQ_' + settings[name].key.replaceAll('.', '_').toUpperCase()
+export const settingFlag = (name: SettingName): string =>
+  '--' + (settings[name].short ?? settings[name].key).replaceAll(/[._]/g, '-')
+const variableOf = (key: string): string => 'RINGMQ_' + key.replaceAll('.', '_').toUpperCase()
+export const settingVariable = (name: SettingName): string => variableOf(settings[name].key)
 /** The environment variable that lists the bootstrap brokers of client commands. */
 export const brokerVariable = 'RINGMQ_BROKER'
-const nameByVariable = new Map(settingNames.map(name => [settingVariable(name), name]))
+const nameByVariable = new Map(settingNames.flatMap(name => {
+  const { key, short = key } = settings[name]
+  return [[variableOf(key), name], [variableOf(short), name]]
+}))
 
 export interface ConfigSources {
   /** Values of flags by setting name. */
@@ -524,8 +532,12 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
     )
   }
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
+  if (problems.length === 0) problems.push(...missingSecuritySettings(config))
   if (problems.length > 0) throw new ConfigError(problems)
-  return config
+  const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
+  return !given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener)
+    ? { ...config, jobsPort: 0 }
+    : config
 }
 
 function checkDiscovery (
@@ -539,6 +551,12 @@ function checkDiscovery (
     )
   }
   if (!byEtcd && discoveryEndpoints.length === 0) return
+  if (!byEtcd && discoveryEndpoints.some(endpoint => endpoint.startsWith('https://'))) {
+    problems.push(
+      'discovery.endpoints: https:// is only for etcd; write the raft_addr of each broker as HOST:PORT, ' +
+        'and security.mode encrypts the links'
+    )
+  }
   const cause = `as ${byEtcd ? 'discovery.type is etcd' : 'discovery.endpoints names other brokers'}`
   if (raftAddr === '') problems.push(`raft_addr: "" is not allowed; allowed: HOST:PORT, ${cause}`)
   if (dataDir === 'memory') {
@@ -555,6 +573,10 @@ function readEnvironment (environment: Readonly<Record<string, string | undefine
   for (const [variable, value] of Object.entries(environment)) {
     const name = nameByVariable.get(variable)
     if (name !== undefined && value !== undefined) {
+      const before = given.get(name)
+      if (before?.typed !== undefined && before.value !== value) {
+        throw new ConfigError([`${variable} contradicts ${before.typed}; keep one of them`])
+      }
       given.set(name, { value, from: `environment ${variable}`, typed: variable })
     }
   }

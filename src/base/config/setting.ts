@@ -1,6 +1,6 @@
 /** Defines settings and the kinds of values that they take. No other module validates values or uses valibot. */
 import * as v from 'valibot'
-import { formatAddress, isHost, isWildcard, parseAddress } from '../address.ts'
+import { formatAddress, isHost, isWildcard, parseAddress, parseBindAddress } from '../address.ts'
 import { expandHome, homeWarning } from './home-path.ts'
 import {
   type DurationUnit,
@@ -33,6 +33,8 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly meaning: string
   /** An alternative key that files may use. */
   readonly alias?: string
+  /** A shorter name that replaces the key in the flag, and that a variable may use. */
+  readonly short?: string
   /** Set if the value is validated but has no effect. */
   readonly unused?: Unused
 }
@@ -174,6 +176,16 @@ export const address: Kind<string> = {
   ),
   allowed: 'HOST:PORT with a port from 1 to 65535 (an IPv6 address in brackets), or empty'
 }
+/** An address to listen on. */
+export const bindAddress: Kind<string> = {
+  schema: v.pipe(v.string(), v.trim(), v.check(text => parseBindAddress(text) !== undefined)) as Kind<string>['schema'],
+  allowed: 'HOST:PORT (an IPv6 address in brackets; port 0 chooses a free one)'
+}
+/** An endpoint keeps its `https://`, which only etcd's may have. */
+const canonicalEndpoint = (text: string): string => {
+  const [, secure] = /^https:\/\/(.*?)\/?$/i.exec(text) ?? []
+  return secure === undefined ? canonical(text) : `https://${canonical(secure)}`
+}
 export const endpoints: Kind<readonly string[]> = {
   schema: prepared(
     value => (typeof value === 'string' ? value.split(',') : value),
@@ -181,14 +193,17 @@ export const endpoints: Kind<readonly string[]> = {
       v.unknown(),
       v.transform(value =>
         Array.isArray(value)
-          ? value.map(item => typeof item === 'string' ? canonical(item.trim()) : item).filter(item => item !== '')
+          ? value.map(item => typeof item === 'string' ? canonicalEndpoint(item.trim()) : item).filter(item =>
+            item !== ''
+          )
           : value
       ),
-      v.array(v.pipe(v.string(), addressShape)),
+      v.array(v.pipe(v.string(), v.check(text => parseAddress(text.replace(/^https:\/\//, '')) !== undefined))),
       v.maxLength(1000)
     ) as unknown as v.GenericSchema<unknown, readonly string[]>
   ),
-  allowed: 'a list of HOST:PORT (IPv6 addresses in brackets, no TLS), or one comma-separated string'
+  allowed:
+    'a list of HOST:PORT (IPv6 addresses in brackets; https://HOST:PORT for etcd with TLS), or one comma-separated string'
 }
 /** A list of addresses whose ports are optional. */
 export const brokers: Kind<readonly string[]> = {
@@ -209,13 +224,55 @@ export const brokers: Kind<readonly string[]> = {
   allowed: 'a list of HOST or HOST:PORT (IPv6 addresses in brackets), or one comma-separated string'
 }
 
+export const orEmpty = <T>(kind: Kind<T>): Kind<T | ''> => ({
+  ...kind,
+  schema: v.union([v.literal(''), kind.schema]) as v.GenericSchema<unknown, T | ''>,
+  allowed: `${kind.allowed}, or empty`
+})
+/** A list, which may also be written as one string. */
+export const listOf = <T>(kind: Kind<T>, separator = ','): Kind<readonly T[]> => ({
+  schema: prepared(
+    value => typeof value === 'string' ? value.split(separator).filter(part => part.trim() !== '') : value,
+    v.pipe(v.array(kind.schema), v.maxLength(1000)) as unknown as v.GenericSchema<unknown, readonly T[]>
+  ),
+  allowed: `a list, or one string with "${separator}" between the values; each is ${kind.allowed}`
+})
+/**
+ * A list of objects, whose fields the caller validates.
+ * @param parse  converts the text of a flag or variable
+ */
+export const entries = <T>(countMax: number, parse: (text: string) => unknown): Kind<readonly T[]> => ({
+  schema: prepared(
+    value => value === '' ? [] : typeof value === 'string' ? parse(value) : value,
+    v.pipe(v.array(v.custom(isFlatObject)), v.maxLength(countMax)) as unknown as v.GenericSchema<unknown, readonly T[]>
+  ),
+  allowed: `a list of at most ${countMax} entries with keys and values, in YAML or JSON`
+})
+const isScalar = (value: unknown): boolean => typeof value !== 'object' || value === null
+/** Nesting is rejected, because a YAML alias can make an entry contain itself. */
+const isFlatObject = (value: unknown): boolean =>
+  !isScalar(value) && !Array.isArray(value) && Object.values(value as object).flat().every(isScalar)
+const shaped = (isAllowed: (text: string) => boolean, allowed: string): Kind<string> => ({
+  schema: v.pipe(v.string(), v.trim(), v.maxLength(4096), v.check(isAllowed)) as Kind<string>['schema'],
+  allowed
+})
+export const principal = shaped(text => /^User:(?!\*$)\P{Cc}+$/u.test(text), 'a principal such as User:alice')
+export const httpsUrl = shaped(text => {
+  const url = URL.parse(text)
+  return url?.protocol === 'https:' && url.username === '' && url.password === ''
+}, 'an https:// address without a user or password')
+export const network = shaped(text => {
+  const [, host, bits = 0] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
+  return v.is(v.pipe(v.string(), v.ip()), host) && Number(bits) <= (host.includes(':') ? 128 : 32)
+}, 'an IP address, or a network such as 10.0.0.0/8')
+
 export const maxInt32 = 2 ** 31 - 1
 export const setting = <T>(
   key: string,
   fallback: Setting['fallback'],
   kind: Kind<T>,
   meaning: string,
-  more: Pick<Setting, 'alias' | 'unused'> = {}
+  more: Pick<Setting, 'alias' | 'short' | 'unused'> = {}
 ): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
 /** The validated values by setting name. */
@@ -250,6 +307,15 @@ const hintOn = (value: unknown): string =>
   typeof value === 'string' && /\p{Cc}/u.test(value)
     ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
     : ''
+
+/** Returns a rejected value for an error message, without the user and password of an address in it. */
+function quoted (value: unknown): string {
+  try {
+    return String(JSON.stringify(value)).replaceAll(/(?<=:\/\/)[^"]*@/g, '[hidden]@')
+  } catch {
+    return 'a value that contains itself'
+  }
+}
 
 const secondMs = 1000
 /** For a setting that usually takes seconds, a plain number below this was probably not meant as milliseconds. */
@@ -289,7 +355,7 @@ export function checkValues<Settings extends Record<string, Setting>> (
     if (result.success) values[name] = result.output
     else {
       problems.push(
-        `${typed ?? key}: ${JSON.stringify(value)} ${
+        `${typed ?? key}: ${quoted(value)} ${
           typed === undefined ? `(from ${from}) ` : ''
         }is not allowed; allowed: ${allowed}${hintOn(value)}`
       )

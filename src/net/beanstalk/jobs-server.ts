@@ -6,6 +6,7 @@
  *     ... onReply -> ResponseQueue (order) -> flush at turn end
  * ```
  */
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
@@ -79,7 +80,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   }
 
   /** Starts a session on an accepted socket. */
-  accept (handle: unknown, remote: string): void {
+  accept (handle: unknown, remote: string, _listener: ListenerConfig): void {
     const rejection = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
     const session = new Session(this, owner => new Connection({
       id: this.#next++,

@@ -1,4 +1,5 @@
 /** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
@@ -77,9 +78,15 @@ export class ClientConnections {
   }
 
   /** @param thread  set if the client connected to this thread's own port instead of the broker's shared port */
-  accept (handle: unknown, remote: string, now: number, thread: ThreadAddresses | undefined): void {
+  accept (
+    handle: unknown,
+    remote: string,
+    listener: ListenerConfig,
+    now: number,
+    thread: ThreadAddresses | undefined
+  ): void {
     const rejection = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
-    const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote)
+    const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
     session.caller = anonymousCaller({ host: hostOf(remote), listener: 'default', isTls: false })
@@ -87,12 +94,12 @@ export class ClientConnections {
   }
 
   /** Closes a connection that arrives while the broker is stopping. */
-  turnAway (handle: unknown, remote: string): void {
-    this.#open(this.#host, handle, remote).connection.destroy(stopReason)
+  turnAway (handle: unknown, remote: string, listener: ListenerConfig): void {
+    this.#open(this.#host, handle, remote, listener).connection.destroy(stopReason)
   }
 
-  #open (host: SessionHost, handle: unknown, remote: string): Session {
-    const session = new Session(host, this.#parts.gateway, this.#writer, owner => new Connection({
+  #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig): Session {
+    const session = new Session(host, this.#parts.gateway, this.#writer, listener, owner => new Connection({
       id: this.#next++,
       handle,
       remote,

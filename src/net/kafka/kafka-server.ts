@@ -8,6 +8,7 @@
  * Frames are handled in place. When a handler returns, it must be done with the frame's bytes, or have handed them to
  * an actor that copies what it keeps.
  */
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { errorClass, ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
 import { apiIndex, errorIndex, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
@@ -74,12 +75,14 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
    * Starts a session on an accepted socket.
    * @param ofThread  whether the client connected to this thread's own address
    */
-  accept (handle: unknown, remote: string, ofThread = false): void {
+  accept (handle: unknown, remote: string, listener: ListenerConfig, ofThread = false): void {
     // Begin a turn, which updates `gateway.now`. On an idle thread that time can be seconds old, and transaction
     // coordinators compare the opening times of a producer's connections to detect stale requests.
     this.gateway.turnEnd()
-    if (this.#closing) this.connections.turnAway(handle, remote)
-    else this.connections.accept(handle, remote, this.gateway.now, ofThread ? this.options.threads : undefined)
+    if (this.#closing) this.connections.turnAway(handle, remote, listener)
+    else {
+      this.connections.accept(handle, remote, listener, this.gateway.now, ofThread ? this.options.threads : undefined)
+    }
   }
 
   sweep (elapsedMs: number): void {

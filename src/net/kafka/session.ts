@@ -1,4 +1,5 @@
 /** The state of one connected Kafka client: its connection, its requests in order, and its fetch session. */
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
@@ -38,6 +39,8 @@ export interface SessionHost {
 
 export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
+  /** The listener that accepted the connection. */
+  readonly listener: ListenerConfig
   readonly #host: SessionHost
   readonly #gateway: Gateway
   readonly #writer: Writer
@@ -69,10 +72,17 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
    * @param writer  shared by the sessions of the thread, and empty between flushes
    * @param open    creates the connection that this session owns
    */
-  constructor (host: SessionHost, gateway: Gateway, writer: Writer, open: (owner: ConnectionOwner) => Connection) {
+  constructor (
+    host: SessionHost,
+    gateway: Gateway,
+    writer: Writer,
+    listener: ListenerConfig,
+    open: (owner: ConnectionOwner) => Connection
+  ) {
     this.#host = host
     this.#gateway = gateway
     this.#writer = writer
+    this.listener = listener
     this.connection = open(this)
   }
 

@@ -5,6 +5,7 @@
 import t, { type Test } from 'tap'
 import type { JobRequest } from '../../../src/actors/jobs/messages.ts'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
+import { plainJobsListener } from '../../listeners.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../src/base/domain/ids.ts'
 import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
@@ -81,7 +82,7 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
     port: 0,
     reusePort: false,
     onError: () => {},
-    accept: (handle, remote) => server.accept(handle, remote)
+    accept: (handle, remote) => server.accept(handle, remote, plainJobsListener)
   })
   t.teardown(() => listener.close())
   return listener.port

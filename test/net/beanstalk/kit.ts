@@ -1,4 +1,5 @@
 /** A server of beanstalkd's protocol in front of jobs in memory, and a real beanstalkd beside it. */
+import { plainJobsListener } from '../../listeners.ts'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import net from 'node:net'
@@ -129,7 +130,7 @@ export async function startServer (
     host: '127.0.0.1',
     port: 0,
     reusePort: false,
-    accept: (handle, remote) => server.accept(handle, remote),
+    accept: (handle, remote) => server.accept(handle, remote, plainJobsListener),
     onError: () => {}
   })
   return {

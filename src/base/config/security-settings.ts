@@ -1,0 +1,123 @@
+/** The broker settings for listeners, TLS, logins and rights, and the checks of how they fit together. */
+import { parseText } from './config-file.ts'
+import { type ListenerEntry, listenersMax } from './listeners.ts'
+import {
+  duration,
+  entries,
+  httpsUrl,
+  listOf,
+  oneOf,
+  orEmpty,
+  orUnlimited,
+  path,
+  principal,
+  type Setting,
+  setting,
+  text,
+  type Values
+} from './setting.ts'
+
+const file = path('a file, or empty')
+
+export const securitySettings = {
+  securityMode: setting(
+    'security.mode',
+    'off',
+    oneOf('off', 'migrate', 'on'),
+    '`on` requires TLS and a login, and denies what no ACL allows; ' +
+      '`migrate` also accepts plaintext and anonymous clients, and logs what `on` would deny',
+    { short: 'security' }
+  ),
+  securityDir: setting(
+    'security.dir',
+    '',
+    path('a folder, or empty'),
+    'Folder with the certificates and secrets of this broker, as `ringmq security init` writes it'
+  ),
+  securitySuperUsers: setting(
+    'security.super_users',
+    '',
+    listOf(principal, ';'),
+    'Principals besides `User:admin` that bypass ACLs'
+  ),
+  securityLinks: setting(
+    'security.links',
+    'tls',
+    oneOf('tls', 'plain'),
+    'How brokers connect to each other unless security is off; with `plain`, whoever reaches `raft_addr` is a broker'
+  ),
+  securityReauthMs: setting(
+    'security.reauth',
+    -1,
+    orUnlimited(duration(1000)),
+    'Time after which a SASL client must authenticate again on its connection'
+  ),
+  oauthIssuer: setting(
+    'security.oauth.issuer',
+    '',
+    text('a text, or empty'),
+    'The `iss` claim that a token must have; empty: no OAUTHBEARER'
+  ),
+  oauthAudience: setting(
+    'security.oauth.audience',
+    '',
+    text('a text, or empty'),
+    'The `aud` claim that a token must have'
+  ),
+  oauthJwksUrl: setting(
+    'security.oauth.jwks_url',
+    '',
+    orEmpty(httpsUrl),
+    'Address of the public keys with which the issuer signs tokens'
+  ),
+  oauthCaFile: setting(
+    'security.oauth.ca_file',
+    '',
+    file,
+    'CA certificates (PEM) for `security.oauth.jwks_url`; empty: those that Node.js trusts'
+  ),
+  listeners: setting(
+    'listeners',
+    '',
+    entries<ListenerEntry>(listenersMax, parseText),
+    'Further ports, each with its own protocol, advertised address, TLS and logins'
+  ),
+  etcdCaFile: setting(
+    'discovery.etcd.ca_file',
+    '',
+    file,
+    'CA certificates (PEM) for `https://` endpoints of etcd; empty: those that Node.js trusts'
+  ),
+  etcdCertFile: setting('discovery.etcd.cert_file', '', file, 'Client certificate (PEM) that the broker shows to etcd'),
+  etcdKeyFile: setting('discovery.etcd.key_file', '', file, 'Private key (PEM) of `discovery.etcd.cert_file`'),
+  etcdUser: setting('discovery.etcd.user', '', text('a name, or empty'), 'User as which the broker logs in to etcd'),
+  etcdPasswordFile: setting('discovery.etcd.password_file', '', file, 'File with the password of `discovery.etcd.user`')
+} as const satisfies Record<string, Setting>
+
+type SecurityConfig = Values<typeof securitySettings>
+
+/** Settings that work only together. */
+const groups: ReadonlyArray<ReadonlyArray<keyof SecurityConfig>> = [
+  ['oauthIssuer', 'oauthAudience', 'oauthJwksUrl'],
+  ['etcdCertFile', 'etcdKeyFile'],
+  ['etcdUser', 'etcdPasswordFile']
+]
+
+/** Returns a line for each setting that another one needs and that is missing. */
+export function missingSecuritySettings (config: SecurityConfig): string[] {
+  const problems = groups.flatMap(group => {
+    const given = group.find(name => config[name] !== '')
+    return given === undefined
+      ? []
+      : group.filter(name => config[name] === '').map(name =>
+        `${securitySettings[name].key} is missing; ${securitySettings[given].key} needs it`
+      )
+  })
+  if (config.securityMode !== 'off' && config.securityDir === '') {
+    problems.push(
+      `security.dir is missing; security.mode ${config.securityMode} needs it. ` +
+        'Run "ringmq security init DIR HOST", then add --security-dir DIR/broker'
+    )
+  }
+  return problems
+}
