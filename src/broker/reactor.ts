@@ -42,6 +42,7 @@ import { discoveredOf } from '../discovery/membership.ts'
 import { PeerLinks } from '../net/peers/peer-links.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
+import type { OpenedAudit } from './open-audit.ts'
 import { openJobs } from './open-jobs.ts'
 import { openListener } from './open-listener.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -110,7 +111,12 @@ export function reactorProgram (
 ): Program<ReactorInit> {
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs],
-    open: async context => new Reactor(context, openPorts(context)).program()
+    open: async context => {
+      const ports = openPorts(context)
+      const isOff = context.init.config.securityMode === 'off'
+      const audit = isOff ? undefined : (await import('./open-audit.ts')).openAudit(context, ports)
+      return new Reactor(context, ports, audit).program()
+    }
   }
 }
 
@@ -123,7 +129,8 @@ class Reactor {
   readonly #metrics: MetricRow
   readonly #topicMetrics: TopicMetrics
   readonly #logger: Logger
-  readonly #audit: Audit = noAudit
+  readonly #audit: Audit
+  readonly #openedAudit: OpenedAudit | undefined
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -149,7 +156,7 @@ class Reactor {
   /** Set if this version of the broker is too old for its cluster. */
   #unfit: Unstartable | undefined
 
-  constructor (context: ThreadContext<ReactorInit>, ports: ReactorPorts) {
+  constructor (context: ThreadContext<ReactorInit>, ports: ReactorPorts, audit: OpenedAudit | undefined) {
     const { init, thread, threads } = context
     const { config } = init
     const { descriptors, disk, clock } = ports
@@ -162,6 +169,8 @@ class Reactor {
     const rows = metricRows(init.metrics)
     this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
     this.#logger = ports.log.logger
+    this.#openedAudit = audit
+    this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
     this.#reader = new SegmentReader({
       disk,
@@ -272,6 +281,7 @@ class Reactor {
         await this.#cleaners.close()
         this.#throttle?.close()
         await this.#reader.close()
+        await this.#openedAudit?.close()
         await this.#ports.log.close()
       }
     }

@@ -50,6 +50,23 @@ export interface InsecureConnection {
   readonly listener: string
 }
 
+/** Connections or denials of one kind that the mode `migrate` has tolerated. A field that does not apply is empty. */
+export interface Finding extends AuditedClient, Pick<Denial, 'operation' | 'resource'> {
+  readonly kind: InsecureConnection['kind'] | 'would-deny'
+  /** The number of connections that are open now. */
+  readonly open: number
+  /** The number of connections or denials in total. */
+  readonly count: number
+  /** The wall-clock time of the last denial, or at which a connection last opened or closed. */
+  readonly lastMs: number
+}
+
+export interface Findings {
+  readonly findings: readonly Finding[]
+  /** The number of findings that did not fit. One that returns after it was dropped may count again. */
+  readonly omitted: number
+}
+
 export interface Audit {
   login(client: AuditedClient, login: Login): void
   denial(client: AuditedClient, denial: Denial): void
@@ -59,9 +76,16 @@ export interface Audit {
    * @returns a function to call when the connection closes; further calls have no effect
    */
   insecure(connection: InsecureConnection): () => void
+  findings(): Findings
 }
 
 const ignore = (): void => {}
 
 /** The audit of a broker whose security is off. */
-export const noAudit: Audit = { login: ignore, denial: ignore, change: ignore, insecure: () => ignore }
+export const noAudit: Audit = {
+  login: ignore,
+  denial: ignore,
+  change: ignore,
+  insecure: () => ignore,
+  findings: () => ({ findings: [], omitted: 0 })
+}

@@ -7,11 +7,11 @@ import { closeSync, openSync, write, writeSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
-const bufferedCharsMax = 2 ** 20
 /** A write to a full pipe is retried for one second in total. */
 const attemptsMax = 20
 const retryMs = 50
 const stderr = 2
+const newline = 10
 /** Replaces the descriptor after `close`, because the system may reuse its number for another file. */
 const closed = -1
 const writeLater = promisify(write)
@@ -21,8 +21,17 @@ process.on('exit', () => {
   for (const writer of open) writer.flush()
 })
 
+export interface LogWriterOptions {
+  /** The size of the buffer. */
+  readonly charsMax?: number
+  /** Called with the number of lines that were dropped. */
+  readonly onDropped?: (count: number) => void
+}
+
 export class LogWriter {
   readonly #path: string | undefined
+  readonly #charsMax: number
+  readonly #onDropped: LogWriterOptions['onDropped']
   #file: number
   #lines: string[] = []
   #chars = 0
@@ -32,14 +41,16 @@ export class LogWriter {
    * @param path  the log file, or undefined for stderr
    * @throws if the file cannot be opened
    */
-  constructor (path: string | undefined) {
+  constructor (path: string | undefined, { charsMax = 2 ** 20, onDropped }: LogWriterOptions = {}) {
     this.#path = path
+    this.#charsMax = charsMax
+    this.#onDropped = onDropped
     this.#file = path === undefined ? stderr : openSync(path, 'a')
     open.add(this)
   }
 
   write (line: string): void {
-    if (this.#chars + line.length > bufferedCharsMax) return
+    if (this.#chars + line.length > this.#charsMax) return this.#onDropped?.(1)
     this.#lines.push(line)
     this.#chars += line.length
     this.#writing ??= this.#writeAll()
@@ -85,11 +96,12 @@ export class LogWriter {
         const { bytesWritten } = await writeLater(file, part)
         part = part.subarray(bytesWritten)
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') return
+        if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') break
         attempts++
         await setTimeout(retryMs)
       }
     }
+    if (part.length > 0) this.#onDropped?.(part.reduce((lines, byte) => byte === newline ? lines + 1 : lines, 0))
   }
 
   #take (): Buffer {

@@ -330,6 +330,8 @@ export const metrics = {
     peerRejectionReasons
   ),
 
+  auditLost: counter('audit_lost_total', 'Events missing from the audit log, because of a flood or a failed write'),
+
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {
     perThread: true
   }),

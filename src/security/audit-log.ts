@@ -1,0 +1,133 @@
+/**
+ * Turns the security events of a thread into JSON lines.
+ *
+ * A client can cause logins and denials at any rate. The first event of a kind is written at once, and its repeats are
+ * written as one line with a `count` when the period ends. Logins, failed logins and denials each have their own limit
+ * for distinct events in a period, so that strangers cannot displace the events of users. Changes are never merged,
+ * because their order matters, and they have their own buffer.
+ */
+import { printable } from '../base/text/printable.ts'
+import type { Audit, AuditedClient, Change, Denial, Findings, InsecureConnection, Login } from './audit.ts'
+import { FindingTable } from './audit-findings.ts'
+
+/** The period in which repeats are merged. */
+export const mergeMs = 10_000
+/** The most distinct events of one type in a period. */
+export const distinctMax = 1000
+/** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
+const textCharsMax = 512
+
+export interface AuditLogOptions {
+  /** The fields that name the broker and the thread in each line. */
+  readonly source: Readonly<Record<string, string | number>>
+  readonly wallMs: () => number
+  /** Each of the two writes a line without blocking, or reports it to {@link AuditLog.lose}. */
+  readonly writeChange: (line: string) => void
+  readonly writeOther: (line: string) => void
+  readonly countLost: (count: number) => void
+}
+
+type Fields = Readonly<Record<string, string | undefined>>
+type Repeats = Map<string, { readonly fields: Fields, count: number }>
+
+export class AuditLog implements Audit {
+  readonly #options: AuditLogOptions
+  readonly #findings = new FindingTable()
+  /** The events of the current period. */
+  readonly #repeats: Readonly<Record<'logins' | 'failedLogins' | 'denials' | 'failedChanges', Repeats>> = {
+    logins: new Map(),
+    failedLogins: new Map(),
+    denials: new Map(),
+    failedChanges: new Map()
+  }
+  /** The events that were lost in the current period. */
+  #lost = 0
+
+  constructor (options: AuditLogOptions) {
+    this.#options = options
+  }
+
+  login (client: AuditedClient, { mechanism, failure }: Login): void {
+    const isAccepted = failure === undefined
+    this.#merge(isAccepted ? this.#repeats.logins : this.#repeats.failedLogins, {
+      event: 'login',
+      outcome: isAccepted ? 'accepted' : 'rejected',
+      ...clientFields(client),
+      mechanism: shown(mechanism),
+      reason: failure && shown(failure)
+    })
+  }
+
+  denial (client: AuditedClient, { api, operation, resource, acl, isEnforced }: Denial): void {
+    const denied = { ...clientFields(client), api, operation, resource: shown(resource) }
+    if (!isEnforced) this.#findings.note({ kind: 'would-deny', ...denied }, this.#options.wallMs())
+    const outcome = isEnforced ? 'denied' : 'would-deny'
+    this.#merge(this.#repeats.denials, { event: 'access', outcome, ...denied, acl: acl && shown(acl) })
+  }
+
+  change (client: AuditedClient, { api, resource, detail, failure }: Change): void {
+    const fields = {
+      event: 'change',
+      outcome: failure === undefined ? 'done' : 'failed',
+      ...clientFields(client),
+      api,
+      resource: shown(resource),
+      detail: detail && shown(detail),
+      reason: failure && shown(failure)
+    }
+    if (failure === undefined) this.#options.writeChange(this.#line(fields))
+    else this.#merge(this.#repeats.failedChanges, fields)
+  }
+
+  insecure (connection: InsecureConnection): () => void {
+    return this.#findings.open({ ...connection, principal: '', operation: '', resource: '' }, this.#options.wallMs)
+  }
+
+  findings (): Findings {
+    return this.#findings.list()
+  }
+
+  /** Counts events that will not be in the log. */
+  lose (count: number): void {
+    this.#lost += count
+    this.#options.countLost(count)
+  }
+
+  /** Writes the repeats and the losses of the period. Call it every {@link mergeMs}, and before the log closes. */
+  endPeriod (): void {
+    for (const repeats of Object.values(this.#repeats)) {
+      for (const { fields, count } of repeats.values()) {
+        if (count > 0) this.#options.writeOther(this.#line({ ...fields, count }))
+      }
+      repeats.clear()
+    }
+    const count = this.#lost
+    this.#lost = 0
+    if (count > 0) this.#options.writeChange(this.#line({ event: 'lost', count }))
+  }
+
+  #merge (repeats: Repeats, fields: Fields): void {
+    const key = JSON.stringify(fields)
+    const known = repeats.get(key)
+    if (known !== undefined) known.count++
+    else if (repeats.size >= distinctMax) this.lose(1)
+    else {
+      repeats.set(key, { fields, count: 0 })
+      this.#options.writeOther(this.#line(fields))
+    }
+  }
+
+  #line (fields: object): string {
+    const { wallMs, source } = this.#options
+    return `${JSON.stringify({ time: new Date(wallMs()).toISOString(), ...source, ...fields })}\n`
+  }
+}
+
+function clientFields ({ principal, host, listener }: AuditedClient): AuditedClient {
+  return { principal: shown(principal), host, listener }
+}
+
+/** Makes a client's text short, and safe to show on a terminal. */
+function shown (text: string): string {
+  return printable(text.length > textCharsMax ? `${text.slice(0, textCharsMax)}…` : text)
+}
