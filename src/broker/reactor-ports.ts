@@ -19,6 +19,7 @@ import { PeerCalls } from '../net/peers/peer-calls.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
+import { SecurityFiles } from '../security/security-files.ts'
 
 /** The memory for frames from other brokers that span several reads, for all threads together. */
 const peerAssemblyBytes = 256 * 1024 * 1024
@@ -35,6 +36,8 @@ export interface ReactorPorts {
   /** Undefined if file descriptors are unlimited. */
   readonly descriptors?: Descriptors
   readonly log: LogOutput
+  /** The certificates and secrets, which the main thread reloads. */
+  readonly securityFiles: SecurityFiles
   readonly sockets: ClientSockets
   /** Carries frames to and from other brokers. */
   readonly transport: Transport
@@ -57,6 +60,7 @@ export function nodePorts (
   const { config } = init
   const descriptors = Descriptors.ofProcess()
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
+  const securityFiles = new SecurityFiles(init.securityFiles)
   const transport = new SocketTransport({
     assemblyBytesMax: Math.floor(peerAssemblyBytes / threads),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
@@ -71,6 +75,7 @@ export function nodePorts (
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
     log,
+    securityFiles,
     sockets: nodeSockets,
     transport,
     calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),

@@ -274,6 +274,7 @@ class Reactor {
       },
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
+      update: ({ securityFiles = {} }: ReactorInit) => this.#ports.securityFiles.update(securityFiles),
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()

@@ -5,8 +5,8 @@ import net from 'node:net'
 export interface ClientSocket {
   readonly writableLength: number
   readonly destroyed: boolean
-  /** `written` is called when the kernel has accepted these bytes and all earlier ones. */
-  write(bytes: Uint8Array, written?: () => void): boolean
+  /** `written` is called when the kernel has accepted these bytes and all earlier ones, or with an error if not. */
+  write(bytes: Uint8Array, written?: (error?: Error | null) => void): boolean
   cork(): void
   uncork(): void
   pause(): void
@@ -26,6 +26,40 @@ export interface ReadInto {
   callback(count: number, buffer: Uint8Array): boolean
 }
 
+/** A client's certificate, verified against the broker's authorities and revocation lists. */
+export interface PeerCertificate {
+  /** The subject in the form of RFC 2253, such as `CN=alice,O=Example`. It may be empty. */
+  readonly subject: string
+  /** Undefined unless the subject has exactly one common name. */
+  readonly commonName: string | undefined
+}
+
+/** What a listener has learned about a connection before it hands the connection to a protocol. */
+export interface Channel {
+  readonly isTls: boolean
+  readonly peerCertificate?: PeerCertificate | undefined
+  /** Whether the client uses plaintext where TLS is required. Such a client gets only `GET /health`. */
+  readonly isHealthOnly?: boolean
+}
+
+/** Takes the place of a raw handle once a listener has read the first bytes, and any TLS handshake has ended. */
+export class PreparedHandle {
+  readonly fd: number | undefined
+  readonly channel: Channel
+  readonly open: (read: ReadInto, ended?: () => void) => ClientSocket
+
+  constructor (fd: number | undefined, channel: Channel, open: PreparedHandle['open']) {
+    this.fd = fd
+    this.channel = channel
+    this.open = open
+  }
+}
+
+const plaintext: Channel = { isTls: false }
+
+/** Returns the channel of a handle that a listener accepted. */
+export const channelOf = (handle: unknown): Channel => handle instanceof PreparedHandle ? handle.channel : plaintext
+
 export interface ClientSockets {
   /**
    * Wraps a handle that a listener accepted in a socket, which starts reading at once.
@@ -44,6 +78,7 @@ const keepAliveMs = 60_000
 
 export const nodeSockets: ClientSockets = {
   open: (handle, read, ended) => {
+    if (handle instanceof PreparedHandle) return handle.open(read, ended)
     // `handle` and `onread` together give a server side socket the read-into-own-buffer mode that clients have;
     // node:net documents it for connect() only, test/net/connection.test.ts notices if that changes.
     const socket = new net.Socket(

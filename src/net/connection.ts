@@ -4,7 +4,7 @@
  * not read its responses.
  */
 import { assert } from '../base/assert.ts'
-import { type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
+import { type Channel, channelOf, type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FramePool } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
@@ -80,6 +80,7 @@ export interface ConnectionLimits {
 export class Connection implements CutterOwner {
   readonly id: number
   readonly remote: string
+  readonly channel: Channel
   /** The monotonic time at which the owner's sweep last saw traffic in either direction. */
   lastActiveMs = 0
   closed = false
@@ -132,6 +133,7 @@ export class Connection implements CutterOwner {
   }) {
     this.id = options.id
     this.remote = options.remote
+    this.channel = channelOf(options.handle)
     this.#owner = options.owner
     this.#limits = options.limits
     this.#pool = options.pool

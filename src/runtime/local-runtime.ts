@@ -94,6 +94,11 @@ export class LocalRuntime implements Placer {
 
   async move (): Promise<void> {}
 
+  /** Replaces the program's `init`. */
+  async update (init: unknown): Promise<void> {
+    this.#running.update?.(init)
+  }
+
   /**
    * Resolves when the actors have done the work that is due after the manual clock has moved, which is when none of
    * them had work in a whole round.

@@ -54,6 +54,8 @@ export interface RunningProgram {
   readonly factories: Readonly<Record<string, (spec: any, context: ActorContext) => Promise<Actor>>>
   onEvent?(event: RuntimeEvent): void
   setLogLevel?(level: string): void
+  /** Called with the data that has replaced {@link ThreadContext.init}. */
+  update?(init: any): void
   /** Plain data for the supervisor's stats. */
   stats?(): unknown
   /**

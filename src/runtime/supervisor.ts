@@ -208,6 +208,17 @@ export class Supervisor implements Placer {
     await this.#onAll(this.#options.callMs, control => control.setLogLevel(level))
   }
 
+  /** Replaces the program's `init` on all threads, including those that are starting or will replace a thread. */
+  async update (init: unknown): Promise<void> {
+    this.#init = init
+    // A call that times out stays in the thread's queue, and a thread that exits is replaced with the new data.
+    await Promise.allSettled(
+      this.#slots.map(async ({ index }) =>
+        await this.#call(index, this.#options.callMs, control => control.update(init))
+      )
+    )
+  }
+
   /**
    * Shuts down in two steps: all threads complete their requests in flight, then all close their actors. Threads that
    * make no progress are terminated.

@@ -60,6 +60,8 @@ export interface ThreadControl {
   disconnect(thread: ThreadIndex): Promise<void>
   stats(): Promise<ThreadStats>
   setLogLevel(level: string): Promise<void>
+  /** Does nothing before `open`, whose own `init` is at least as new. */
+  update(init: unknown): Promise<void>
   drain(): Promise<void>
   /** @returns whether all actors have closed without an error */
   close(): Promise<boolean>
@@ -186,6 +188,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
   const { program } = await import(init.program) as { program: Program }
   const remote = Comlink.wrap<Placer>(endpointOf(placer))
   placer.unref()
+  let opening: Promise<RunningProgram> | undefined
   let running: RunningProgram | undefined
   const guard = new HeapGuard(resourceLimits.maxOldGenerationSizeMb! * 2 ** 20)
   const system = new ActorSystem({
@@ -217,8 +220,10 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
   }
   const control: ThreadControl = {
     open: async programInit => {
-      running = await program.open({ ...context, init: programInit })
+      opening = program.open({ ...context, init: programInit })
+      running = await opening
     },
+    update: async programInit => (await opening)?.update?.(programInit),
     ...actorControl(system, () => running!),
     markEnd: async (id, to) => {
       system.markEnd(id, to)

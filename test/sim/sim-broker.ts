@@ -30,6 +30,7 @@ import { decompress } from '../../src/record/compression.ts'
 import { LocalRuntime } from '../../src/runtime/local-runtime.ts'
 import type { ActorSpec } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/scheduler.ts'
+import { SecurityFiles } from '../../src/security/security-files.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { BrokerClock } from './broker-clock.ts'
 import type { ClientNetwork, ServerSocket } from './client-network.ts'
@@ -319,6 +320,7 @@ export class SimBroker {
         scheduler: this.#scheduler(incarnation),
         logger: simLogger(this.#world, this.number).logger
       }),
+      securityFiles: new SecurityFiles(),
       sockets: {
         open: (handle, read) => {
           const socket = handle as ServerSocket

@@ -1,0 +1,69 @@
+/**
+ * The certificates, keys and secrets that a broker reloads while it runs. The main thread reads and checks them, and
+ * each reactor thread keeps a copy.
+ */
+
+export interface CertificateSummary {
+  /** The name of the file, such as `cert.pem`. */
+  readonly file: string
+  readonly subject: string
+  readonly expiresAtMs: number
+}
+
+/** The PEM texts with which listeners serve TLS. */
+export interface TlsFiles {
+  /** The broker's certificate, followed by its intermediate certificates. */
+  readonly cert: string
+  readonly key: string
+  /** The authorities that sign client certificates, one certificate for each element. */
+  readonly ca: readonly string[]
+  /** The revocation lists of those authorities, one list for each element. */
+  readonly crl: readonly string[]
+  /** The certificates of `cert` and `ca`, for status reports. */
+  readonly certificates: readonly CertificateSummary[]
+}
+
+/** Plain data, because it is sent to threads. It contains secrets and must never be logged. */
+export interface FileContents {
+  readonly tls?: TlsFiles | undefined
+  /** One or two secrets. Links are dialed with the first, and accepted with either. */
+  readonly clusterSecrets?: readonly Uint8Array[] | undefined
+  /** The SCRAM verifiers of `admin`, one RFC 5803 line for each mechanism. */
+  readonly adminVerifiers?: readonly string[] | undefined
+  /** The identity provider's JSON Web Key Set, as JSON text. */
+  readonly jwks?: string | undefined
+}
+
+export type FilesListener = (current: FileContents, previous: FileContents) => void
+
+/** A thread's copy of the files. */
+export class SecurityFiles {
+  #current: FileContents
+  readonly #listeners = new Set<FilesListener>()
+
+  constructor (contents: FileContents = {}) {
+    this.#current = contents
+  }
+
+  /** A part keeps its identity until its content changes, so `!==` detects a change. */
+  get current (): FileContents {
+    return this.#current
+  }
+
+  /** Calls `listener` after each change, until the returned function is called. */
+  onChange (listener: FilesListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Replaces the given parts, and calls the listeners if any of them differs. */
+  update (parts: FileContents): void {
+    const previous = this.#current
+    const changed = Object.entries(parts).filter(([name, part]) =>
+      JSON.stringify(part) !== JSON.stringify(previous[name as keyof FileContents])
+    )
+    if (changed.length === 0) return
+    this.#current = { ...previous, ...Object.fromEntries(changed) }
+    for (const listener of this.#listeners) listener(this.#current, previous)
+  }
+}
