@@ -304,6 +304,7 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
+      isSecured: config.securityMode !== 'off',
       audit: this.#audit,
       credits: new Credits({
         countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
@@ -375,7 +376,7 @@ class Reactor {
     let logAt = this.#context.thread === 0 && spec.name === defaultListenerName
       ? clock.monotonicMs() + logWaitMs
       : Infinity
-    while (this.#gateway?.metadata.ready !== true) {
+    while (this.#gateway?.isReady !== true) {
       if (clock.monotonicMs() >= logAt) {
         logAt = Infinity
         this.#logger.info({}, 'waiting for the metadata of the cluster before clients are served')

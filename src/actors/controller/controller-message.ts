@@ -13,7 +13,8 @@ import type {
   CreateExpired,
   ReadMetadata,
   SubscribeMetadata,
-  SubscribePeers
+  SubscribePeers,
+  SyncSecurity
 } from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'
 
@@ -23,7 +24,7 @@ interface ControllerTick extends Message {
 export const controllerTick: ControllerTick = { kind: 'controller-tick' }
 
 /** The requests that the active controller handles. */
-export type LeaderRequest = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata>
+export type LeaderRequest = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata | SyncSecurity>
 
 export type ControllerMessage =
   ControllerRequest |

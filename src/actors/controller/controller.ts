@@ -45,6 +45,7 @@ import type { Metadata } from './metadata/metadata.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 import type { Change, MetadataState, TopicState } from './metadata/state.ts'
 import { metadataGroupKey, type ControllerOptions } from './options.ts'
+import { SecurityFeed } from './security-feed.ts'
 import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
@@ -62,6 +63,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #leaders: LeadersTable
   readonly #replicas: LocalReplicas
   readonly #publisher: Publisher
+  readonly #security: SecurityFeed
   readonly #gossip: Gossip
   readonly #groupHandover: GroupHandover
   readonly #forwards: Forwards
@@ -114,8 +116,10 @@ export class Controller implements Actor<ControllerMessage> {
       state,
       readMetadata: done => this.#metadata.read(done)
     })
+    this.#security = new SecurityFeed(entries, this.#metadata)
     this.#publisher = new Publisher({
       edges,
+      security: this.#security,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
       cluster: () => clusterImage(state, { nodeId, member: self, registration }, this.#leader, this.#threadPorts)
     })
@@ -185,6 +189,9 @@ export class Controller implements Actor<ControllerMessage> {
     switch (message.kind) {
       case 'subscribe-metadata':
         this.#publisher.subscribe(message, out)
+        break
+      case 'sync-security':
+        this.#security.sync(message, out)
         break
       case 'subscribe-peers':
         this.#subscribePeers(message)
@@ -267,6 +274,7 @@ export class Controller implements Actor<ControllerMessage> {
       this.#publisher.topic(topic.id, this.#out)
     }
     this.#publisher.cluster(this.#out)
+    this.#security.replaced()
     this.#peers.tell(this.#out)
   }
 
@@ -278,7 +286,7 @@ export class Controller implements Actor<ControllerMessage> {
     }
   }
 
-  #applied (record: MetadataRecord, { topic, partitions, deleted, config, brokers }: Change): void {
+  #applied (record: MetadataRecord, { topic, partitions, deleted, config, brokers, security }: Change): void {
     const out = this.#out
     assertFit(record, this.#options.registration)
     if (topic !== undefined) {
@@ -289,6 +297,7 @@ export class Controller implements Actor<ControllerMessage> {
     }
     if (deleted !== undefined) this.#deleted(deleted)
     if (brokers === true) this.#brokersChanged(record)
+    if (security !== undefined) this.#security.applied(security, out)
   }
 
   /** Handles a topic that was loaded from a snapshot. */

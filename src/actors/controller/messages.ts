@@ -4,6 +4,8 @@ import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
+import type { SecurityRecord } from '../../security/records.ts'
+import type { PackedSecurity } from '../../security/tables.ts'
 
 /** The outcome of a request. */
 export interface Outcome {
@@ -422,6 +424,26 @@ export interface SubscribeMetadata extends Request {
   readonly kind: 'subscribe-metadata'
 }
 
+/**
+ * Sent by a network actor to compare its users, ACLs and quotas with the controller's. The reply is
+ * {@link SecuritySynced}.
+ */
+export interface SyncSecurity extends Request {
+  readonly kind: 'sync-security'
+  /** The version of the network actor's tables. */
+  readonly version: number
+}
+
+export interface SecuritySynced extends Reply {
+  readonly kind: 'security-synced'
+  /** The controller's tables, or null if they are not newer. */
+  readonly tables: PackedSecurity | null
+  /** The end of the metadata log that this broker has applied. */
+  readonly offset: number
+  /** Whether a metadata read has succeeded since the controller started. */
+  readonly isCurrent: boolean
+}
+
 /** The placeholder for the actor of a partition that has no running replica on this broker. */
 export const noActor = -1 as ActorId
 /** The placeholder for an unknown node. */
@@ -520,6 +542,17 @@ export interface MetadataChanged extends Message {
   readonly deleted: readonly TopicId[]
   /** The new cluster image, or null if it is unchanged. */
   readonly cluster: ClusterImage | null
+  /** Omitted if users, ACLs and quotas are unchanged. */
+  readonly security?: SecurityChanged
+}
+
+export interface SecurityChanged {
+  /** The version of the tables after the change. */
+  readonly version: number
+  /** The last records before that version. A network actor that lacks earlier ones sends {@link SyncSecurity}. */
+  readonly records: readonly SecurityRecord[]
+  /** The end of the metadata log that this broker has applied. */
+  readonly offset: number
 }
 
 /** The timer message for a create request that has timed out. */
@@ -528,7 +561,7 @@ export interface CreateExpired extends Message {
   readonly creation: number
 }
 
-/** The requests that a controller accepts from its own broker. The active controller handles all but the last two. */
+/** The requests that a controller accepts from its own broker. The active controller handles all but the last three. */
 export type ControllerRequest =
   CreateTopics |
   CreateInternalTopic |
@@ -548,6 +581,7 @@ export type ControllerRequest =
   Join |
   ReadMetadata |
   BrokerLeaving |
+  SyncSecurity |
   SubscribeMetadata
 export type ControllerReply =
   TopicsCreated |

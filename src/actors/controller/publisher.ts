@@ -13,10 +13,12 @@ import type {
   SubscribeMetadata,
   TopicImage
 } from './messages.ts'
+import type { SecurityFeed } from './security-feed.ts'
 
 export interface PublisherOptions {
   readonly edges: readonly ActorId[]
   readonly sources: ImageSources
+  readonly security: Pick<SecurityFeed, 'take'>
   readonly cluster: () => ClusterImage
 }
 
@@ -74,14 +76,16 @@ export class Publisher {
   /** @returns the topics that were published */
   publish (out: Outbox): TopicId[] {
     const ids = [...this.#changed]
-    if (ids.length === 0 && this.#deleted.length === 0 && !this.#clusterChanged) return ids
+    const security = this.#options.security.take()
+    if (ids.length === 0 && this.#deleted.length === 0 && !this.#clusterChanged && security === undefined) return ids
     if (this.#begun) {
       const { cluster, edges } = this.#options
       const message: MetadataChanged = {
         kind: 'metadata-changed',
         topics: this.#images(ids),
         deleted: this.#deleted,
-        cluster: this.#clusterChanged ? cluster() : null
+        cluster: this.#clusterChanged ? cluster() : null,
+        ...security === undefined ? {} : { security }
       }
       for (const edge of edges) out.tell(edge, message)
     }

@@ -8,6 +8,7 @@ import {
   type ControllerReply,
   type ControllerRequest,
   type SubscribeMetadata,
+  type SyncSecurity,
   type TopicRequest,
   type TopicResult
 } from './messages.ts'
@@ -21,7 +22,7 @@ type Plain<M> = M extends unknown ? Omit<M, 'replyTo' | 'correlation'> : never
  * another broker.
  */
 export type ActiveRequest =
-  Plain<Exclude<ControllerRequest, BrokerLeaving | SubscribeMetadata>> |
+  Plain<Exclude<ControllerRequest, BrokerLeaving | SubscribeMetadata | SyncSecurity>> |
   RegisterBroker |
   OpenGroups
 

@@ -8,7 +8,12 @@
  * protocol. A request that carries bytes is admitted only with credit of its targets; without credit, the gateway
  * makes the connection wait.
  */
-import type { MetadataChanged, MetadataImage, MetadataReplaced } from '../../actors/controller/messages.ts'
+import type {
+  MetadataChanged,
+  MetadataImage,
+  MetadataReplaced,
+  SecuritySynced
+} from '../../actors/controller/messages.ts'
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import { transactionsTopic } from '../../base/domain/internal-topics.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
@@ -31,6 +36,7 @@ import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MetadataCache } from './metadata-cache.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
+import { SecurityCache } from './security-cache.ts'
 
 const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
@@ -58,6 +64,8 @@ export interface GatewayOptions {
    */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
+  /** Whether `security.mode` is `migrate` or `on`. */
+  readonly isSecured?: boolean
   readonly audit?: Audit
 }
 
@@ -110,6 +118,8 @@ export class Gateway implements Actor {
   readonly links: ActorId
   readonly audit: Audit
   readonly metadata = new MetadataCache()
+  /** The users, ACLs and quotas. Undefined if security is off. */
+  readonly security: SecurityCache | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -126,11 +136,12 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, incarnation, controller, groups, links, runtime, credits, audit }: GatewayOptions) {
+  constructor ({ self, incarnation, controller, groups, links, runtime, credits, isSecured, audit }: GatewayOptions) {
     this.self = self
     this.controller = controller
     this.links = links
     this.audit = audit ?? noAudit
+    this.security = isSecured === true ? this.#makeSecurity() : undefined
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits
@@ -138,6 +149,22 @@ export class Gateway implements Actor {
       if (bytes > 0) this.release(target, bytes)
       if (this.#waiters.length > 0) this.#resumeWaiters()
     })
+  }
+
+  #makeSecurity (): SecurityCache {
+    return new SecurityCache({
+      sync: (version, done) => {
+        this.call(this.controller, { kind: 'sync-security', version }, subscribeDeadlineMs, reply => {
+          done(reply.kind === 'security-synced' ? reply as SecuritySynced : undefined)
+        })
+      },
+      later: (delayMs, timeUp) => this.onTimer(delayMs, { timeUp })
+    })
+  }
+
+  /** Whether this thread has the metadata that it needs to serve clients. */
+  get isReady (): boolean {
+    return this.metadata.ready && this.security?.isLoaded !== false
   }
 
   /** Adds a server, which ends when this actor does. */
@@ -159,16 +186,14 @@ export class Gateway implements Actor {
         this.#flush()
         break
       case 'metadata-changed':
-        for (const id of (message as MetadataChanged).deleted) {
-          for (const server of this.#servers) server.topicDeleted?.(id)
-        }
-        this.metadata.change(message as MetadataChanged)
+        this.#changeMetadata(message as MetadataChanged)
         break
       case 'metadata-replaced':
         this.#replaceMetadata(message as MetadataReplaced)
         break
       case 'sweep':
         for (const server of this.#servers) server.sweep(sweepMs)
+        if (this.metadata.ready) this.security?.sync()
         this.#out.timer(sweepMs, sweep)
         break
       case 'resubscribe':
@@ -199,6 +224,15 @@ export class Gateway implements Actor {
 
   #replaceMetadata ({ topics, cluster }: MetadataImage | MetadataReplaced): void {
     this.metadata.replace(topics, cluster)
+    this.security?.sync()
+  }
+
+  #changeMetadata (change: MetadataChanged): void {
+    for (const id of change.deleted) {
+      for (const server of this.#servers) server.topicDeleted?.(id)
+    }
+    this.metadata.change(change)
+    if (change.security !== undefined) this.security?.change(change.security)
   }
 
   // ---- requests

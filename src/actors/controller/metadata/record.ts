@@ -3,6 +3,7 @@
  * fields.
  */
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import type { SecurityRecord } from '../../../security/records.ts'
 import type { BrokerRegistration } from '../messages.ts'
 
 /** The replicas of a partition, preferred leader first. */
@@ -143,4 +144,5 @@ export type MetadataRecord =
   BrokerConfigChanged |
   SlotsTaken |
   FeatureFinalized |
-  ProducerIdsReserved
+  ProducerIdsReserved |
+  SecurityRecord

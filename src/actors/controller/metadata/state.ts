@@ -1,7 +1,7 @@
 /**
- * The state of the metadata log: brokers, topics and partition assignments. It is deterministic and has no side
- * effects, so the same records give the same state on every broker. The active controller has a second instance, which
- * also includes its uncommitted decisions.
+ * The state of the metadata log: brokers, topics, partition assignments, users, ACLs and quotas. It is deterministic
+ * and has no side effects, so the same records give the same state on every broker. The active controller has a second
+ * instance, which also includes its uncommitted decisions.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
@@ -9,6 +9,8 @@ import type { BrokerConfigs } from '../../../base/config/replication-rates.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
+import type { SecurityRecord } from '../../../security/records.ts'
+import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
 import type {
   BrokerRegistered,
@@ -81,6 +83,8 @@ export interface MetadataTables {
   readonly featureLevel: number
   /** Omitted if empty, as in the snapshots of earlier versions. */
   readonly brokerConfigs?: BrokerConfigs
+  /** Omitted until the first user, ACL or quota is stored. */
+  readonly security?: PackedSecurity
 }
 
 /**
@@ -101,6 +105,7 @@ export interface Change {
   readonly deleted?: TopicState
   readonly config?: true
   readonly brokers?: true
+  readonly security?: SecurityRecord
 }
 
 const none: Members = []
@@ -123,6 +128,7 @@ export class MetadataState {
   featureLevel = firstFeatureLevel
   /** The stored broker settings. The object is replaced and never modified, because clones of this state share it. */
   brokerConfigs: BrokerConfigs = {}
+  security = new SecurityTables()
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
   readonly #loads = new Map<MemberId, Load>()
@@ -149,12 +155,15 @@ export class MetadataState {
       names: [...this.#nodeByName],
       producerIdEnd,
       featureLevel,
-      ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs }
+      ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
+      ...this.security.version === 0 ? {} : { security: this.security.pack() }
     }
   }
 
   /** Replaces this state with that of a snapshot. */
-  load ({ topics, brokers, members, names, producerIdEnd, featureLevel, brokerConfigs = {} }: MetadataTables): void {
+  load (
+    { topics, brokers, members, names, producerIdEnd, featureLevel, brokerConfigs = {}, security }: MetadataTables
+  ): void {
     for (const map of [
       this.topics,
       this.brokers,
@@ -180,6 +189,7 @@ export class MetadataState {
     this.producerIdEnd = this.producerIdEndAtDeletion = producerIdEnd
     this.featureLevel = featureLevel
     this.brokerConfigs = brokerConfigs
+    this.security = security === undefined ? new SecurityTables() : SecurityTables.unpack(security)
   }
 
   clone (): MetadataState {
@@ -196,6 +206,7 @@ export class MetadataState {
     copy.producerIdEndAtDeletion = this.producerIdEndAtDeletion
     copy.featureLevel = this.featureLevel
     copy.brokerConfigs = this.brokerConfigs
+    copy.security = new SecurityTables(this.security)
     return copy
   }
 
@@ -299,6 +310,13 @@ export class MetadataState {
       case 'producer-ids-reserved':
         this.producerIdEnd = record.end
         return {}
+      case 'credential-set':
+      case 'credential-removed':
+      case 'acl-created':
+      case 'acl-removed':
+      case 'quota-set':
+        this.security.apply(record)
+        return { security: record }
       default:
         // New kinds are written only once all brokers support them, so fail instead of guessing.
         return assertKnown(record)

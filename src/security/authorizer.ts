@@ -1,0 +1,202 @@
+/**
+ * Decides what the ACLs allow, as Kafka's StandardAuthorizer does: an operation needs an ACL that allows it and none
+ * that denies it. Super users and the mode `migrate` are the business of the gateway's `Rights`.
+ */
+import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../base/domain/acl.ts'
+import { canonicalAddress } from './ip-address.ts'
+
+/** The part of a caller that ACLs can name. */
+export interface Subject {
+  readonly principal: string
+  readonly host: string
+}
+
+export interface Explanation {
+  readonly isAllowed: boolean
+  /** The ACL that decides, or undefined if none matches. */
+  readonly acl: Acl | undefined
+}
+
+/** An ACL in the form for lookups. */
+interface Rule {
+  readonly acl: Acl
+  readonly host: string
+  /** The bits of the operations that the ACL allows, with those that they imply. */
+  readonly allowed: number
+  readonly denied: number
+}
+
+/** The cached decisions for one subject. */
+interface Decisions {
+  /** The allowed operations, by resource type and name. */
+  readonly operations: Array<Map<string, number> | undefined>
+  /** The results of {@link Authorizer.any}, by resource type and operation. */
+  readonly any: Map<number, boolean>
+}
+
+/** The capacity of the cache. A long name counts as several entries, so that this also bounds the memory. */
+export const cachedMax = 100_000
+const charactersPerEntry = 64
+/** The number of entries that the maps of a subject count as. */
+const subjectEntries = 8
+
+const bit = (operation: number): number => 1 << operation
+const allOperations = Object.values(Operation).filter(code => code > Operation.All).reduce((a, b) => a | bit(b), 0)
+const implyDescribe = bit(Operation.Read) | bit(Operation.Write) | bit(Operation.Delete) | bit(Operation.Alter)
+
+export class Authorizer {
+  /** The rules by principal and {@link patternKey}. */
+  readonly #rules = new Map<string, Map<string, Rule[]>>()
+  /** How many prefixes have each length. A lookup tries only these lengths. */
+  readonly #prefixLengths = new Map<number, number>()
+  /** By principal and host. Nested maps spare each hit the allocation of a combined key. */
+  readonly #cache = new Map<string, Map<string, Decisions>>()
+  #cached = 0
+
+  constructor (acls: Iterable<Acl> = []) {
+    for (const acl of acls) this.add(acl)
+  }
+
+  /** The size of the cache, in the unit of {@link cachedMax}. */
+  get cached (): number {
+    return this.#cached
+  }
+
+  add (acl: Acl): void {
+    const patterns = this.#rules.get(acl.principal) ?? new Map<string, Rule[]>()
+    const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName)
+    const rules = patterns.get(key)
+    if (rules === undefined) patterns.set(key, [ruleOf(acl)])
+    else rules.push(ruleOf(acl))
+    this.#rules.set(acl.principal, patterns)
+    this.#changed(acl, 1)
+  }
+
+  /** @param acl  the very object that was added */
+  remove (acl: Acl): void {
+    const patterns = this.#rules.get(acl.principal)!
+    const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName)
+    const rules = patterns.get(key)!
+    rules.splice(rules.findIndex(rule => rule.acl === acl), 1)
+    if (rules.length === 0) patterns.delete(key)
+    if (patterns.size === 0) this.#rules.delete(acl.principal)
+    this.#changed(acl, -1)
+  }
+
+  /**
+   * Returns the allowed operations, each as the bit `1 << operation`. They may include operations that mean nothing for
+   * the resource type. A repeated call allocates nothing.
+   */
+  operations (subject: Subject, type: number, name: string): number {
+    const known = this.#cache.get(subject.principal)?.get(subject.host)?.operations[type]?.get(name)
+    if (known !== undefined) return known
+    let allowed = 0
+    let denied = 0
+    for (const rule of this.#matching(subject, type, name)) {
+      allowed |= rule.allowed
+      denied |= rule.denied
+    }
+    const { operations } = this.#decisionsWithCapacity(subject, name)
+    ;(operations[type] ??= new Map()).set(name, allowed & ~denied)
+    return allowed & ~denied
+  }
+
+  allows (subject: Subject, operation: number, type: number, name: string): boolean {
+    return (this.operations(subject, type, name) & bit(operation)) !== 0
+  }
+
+  /** Whether the operation is allowed on at least one resource of the type, which need not exist. */
+  any (subject: Subject, operation: number, type: number): boolean {
+    const key = type << 8 | operation
+    const known = this.#cache.get(subject.principal)?.get(subject.host)?.any.get(key)
+    if (known !== undefined) return known
+    const isAllowed = this.#isAnyAllowed(subject, operation, type)
+    this.#decisionsWithCapacity(subject, '').any.set(key, isAllowed)
+    return isAllowed
+  }
+
+  /** Returns the decision of {@link allows} with its reason. It is not cached. */
+  explain (subject: Subject, operation: number, type: number, name: string): Explanation {
+    const rules = this.#matching(subject, type, name)
+    const denying = rules.find(({ denied }) => (denied & bit(operation)) !== 0)
+    const deciding = denying ?? rules.find(({ allowed }) => (allowed & bit(operation)) !== 0)
+    return { isAllowed: deciding !== denying, acl: deciding?.acl }
+  }
+
+  #isAnyAllowed (subject: Subject, operation: number, type: number): boolean {
+    const host = hostOf(subject)
+    for (const patterns of this.#patternsOf(subject)) {
+      for (const rules of patterns.values()) {
+        const { resourceType, patternType, resourceName } = rules[0]!.acl
+        if (resourceType !== type || !rules.some(rule => isFor(rule, host) && (rule.allowed & bit(operation)) !== 0)) {
+          continue
+        }
+        // A pattern is of no use only if one denial covers all of its names.
+        const isOneName = patternType === PatternType.Literal && resourceName !== wildcard
+        const covering = this.#matching(subject, type, resourceName).filter(({ acl }) =>
+          isOneName || isWildcard(acl) || (patternType === PatternType.Prefixed && acl.patternType === patternType)
+        )
+        if (covering.every(({ denied }) => (denied & bit(operation)) === 0)) return true
+      }
+    }
+    return false
+  }
+
+  #matching (subject: Subject, type: number, name: string): Rule[] {
+    const keys = [patternKey(type, PatternType.Literal, name), patternKey(type, PatternType.Literal, wildcard)]
+    for (const length of this.#prefixLengths.keys()) {
+      if (length <= name.length) keys.push(patternKey(type, PatternType.Prefixed, name.slice(0, length)))
+    }
+    const host = hostOf(subject)
+    return this.#patternsOf(subject)
+      .flatMap(patterns => keys.flatMap(key => patterns.get(key) ?? []))
+      .filter(rule => isFor(rule, host))
+  }
+
+  #patternsOf ({ principal }: Subject): Array<Map<string, Rule[]>> {
+    return [this.#rules.get(principal), this.#rules.get(anyPrincipal)].filter(patterns => patterns !== undefined)
+  }
+
+  /** Returns the cached decisions of a subject, after making space for one about `name`. */
+  #decisionsWithCapacity ({ principal, host }: Subject, name: string): Decisions {
+    const forName = entriesOf(name)
+    const forSubject = subjectEntries + entriesOf(principal) + entriesOf(host)
+    if (this.#cached + forName + forSubject > cachedMax) this.#forget()
+    this.#cached += forName
+    const hosts = this.#cache.get(principal) ?? new Map<string, Decisions>()
+    let decisions = hosts.get(host)
+    if (decisions === undefined) {
+      this.#cached += forSubject
+      this.#cache.set(principal, hosts.set(host, decisions = { operations: [], any: new Map() }))
+    }
+    return decisions
+  }
+
+  #changed ({ patternType, resourceName: { length } }: Acl, change: 1 | -1): void {
+    this.#forget()
+    if (patternType !== PatternType.Prefixed) return
+    const count = (this.#prefixLengths.get(length) ?? 0) + change
+    if (count === 0) this.#prefixLengths.delete(length)
+    else this.#prefixLengths.set(length, count)
+  }
+
+  #forget (): void {
+    if (this.#cached > 0) this.#cache.clear()
+    this.#cached = 0
+  }
+}
+
+function ruleOf (acl: Acl): Rule {
+  const host = hostOf(acl)
+  const named = acl.operation === Operation.All ? allOperations : bit(acl.operation)
+  if (acl.permissionType !== Permission.Allow) return { acl, host, allowed: 0, denied: named }
+  const describe = (named & implyDescribe) === 0 ? 0 : bit(Operation.Describe)
+  const describeConfigs = acl.operation === Operation.AlterConfigs ? bit(Operation.DescribeConfigs) : 0
+  return { acl, host, allowed: named | describe | describeConfigs, denied: 0 }
+}
+
+const patternKey = (type: number, patternType: number, name: string): string => `${type} ${patternType} ${name}`
+const hostOf = ({ host }: Subject): string => host.includes(':') ? canonicalAddress(host) ?? host : host
+const isFor = (rule: Rule, host: string): boolean => rule.host === wildcard || rule.host === host
+const isWildcard = (acl: Acl): boolean => acl.patternType === PatternType.Literal && acl.resourceName === wildcard
+const entriesOf = (text: string): number => 1 + Math.floor(text.length / charactersPerEntry)

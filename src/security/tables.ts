@@ -1,0 +1,158 @@
+/**
+ * The users, ACLs and quotas that result from the metadata log. The controller has them as part of its state, and each
+ * thread has a copy. Entries are replaced and never modified, so copies can share them.
+ */
+import type { Acl } from '../base/domain/acl.ts'
+import type { ScramMechanism } from '../sasl/mechanisms.ts'
+import type { ScramVerifier } from '../sasl/scram-keys.ts'
+import { entityKey, type Quota } from './quota.ts'
+import type { CredentialRemoved, CredentialSet, SecurityRecord } from './records.ts'
+
+export interface User {
+  readonly name: string
+  /**
+   * The version of the tables at which the user was created or last disconnected. A thread that has missed records sees
+   * from it whether the user's connections may stay open.
+   */
+  readonly epoch: number
+  readonly credentials: { readonly [Mechanism in ScramMechanism]?: ScramVerifier }
+}
+
+type PackedAcl = readonly [
+  resourceType: number,
+  resourceName: string,
+  patternType: number,
+  principal: string,
+  host: string,
+  operation: number,
+  permissionType: number
+]
+
+/** The form of the tables in snapshots and between threads. */
+export interface PackedSecurity {
+  readonly version: number
+  readonly users: readonly User[]
+  readonly acls: readonly PackedAcl[]
+  readonly quotas: readonly Quota[]
+}
+
+export class SecurityTables {
+  /** The number of records applied since the log began. Tables of the same version are equal on all brokers. */
+  version = 0
+  readonly users: Map<string, User>
+  /** By {@link aclKey}. */
+  readonly acls: Map<string, Acl>
+  /** By {@link entityKey}. */
+  readonly quotas: Map<string, Quota>
+  /** An upper bound for the size of the entries in a snapshot. */
+  bytes = 0
+
+  /** @param original  the tables to copy */
+  constructor (original?: SecurityTables) {
+    this.users = new Map(original?.users)
+    this.acls = new Map(original?.acls)
+    this.quotas = new Map(original?.quotas)
+    this.version = original?.version ?? 0
+    this.bytes = original?.bytes ?? 0
+  }
+
+  static unpack ({ version, users, acls, quotas }: PackedSecurity): SecurityTables {
+    const tables = new SecurityTables()
+    tables.version = version
+    for (const user of users) tables.#put(tables.users, user.name, withOwnBytes(user), userBytes)
+    for (const acl of acls.map(unpackAcl)) tables.#put(tables.acls, aclKey(acl), acl, aclBytes)
+    for (const quota of quotas) tables.#put(tables.quotas, entityKey(quota.entity), quota, quotaBytes)
+    return tables
+  }
+
+  pack (): PackedSecurity {
+    const { version, users, acls, quotas } = this
+    return { version, users: [...users.values()], acls: [...acls.values()].map(packAcl), quotas: [...quotas.values()] }
+  }
+
+  apply (record: SecurityRecord): void {
+    this.version++
+    switch (record.kind) {
+      case 'credential-set':
+      case 'credential-removed':
+        return this.#put(this.users, record.user, this.#userAfter(record), userBytes)
+      case 'acl-created':
+        return this.#put(this.acls, aclKey(record.acl), record.acl, aclBytes)
+      case 'acl-removed':
+        return this.#put(this.acls, aclKey(record.acl), undefined, aclBytes)
+      case 'quota-set': {
+        const { entity, values } = record
+        const quota = Object.keys(values).length === 0 ? undefined : { entity, values }
+        return this.#put(this.quotas, entityKey(entity), quota, quotaBytes)
+      }
+    }
+  }
+
+  #userAfter (record: CredentialSet | CredentialRemoved): User | undefined {
+    const before = this.users.get(record.user)
+    const { [record.mechanism]: _replaced, ...others } = before?.credentials ?? {}
+    if (record.kind === 'credential-removed') {
+      return before === undefined || Object.keys(others).length === 0 ? undefined : { ...before, credentials: others }
+    }
+    return {
+      name: record.user,
+      epoch: before === undefined || record.disconnect ? this.version : before.epoch,
+      credentials: { ...others, [record.mechanism]: copyOf(record.verifier) }
+    }
+  }
+
+  /** Sets an entry, or removes it if `entry` is undefined. */
+  #put<Entry> (table: Map<string, Entry>, key: string, entry: Entry | undefined, size: (entry: Entry) => number): void {
+    const before = table.get(key)
+    this.bytes += (entry === undefined ? 0 : size(entry)) - (before === undefined ? 0 : size(before))
+    if (entry === undefined) table.delete(key)
+    else table.set(key, entry)
+  }
+}
+
+/** Returns a text that differs for any two ACLs. */
+export const aclKey = (acl: Acl): string => JSON.stringify(packAcl(acl))
+
+// Each constant below covers the field names, the numbers and the length prefixes.
+export const aclBytes = ({ resourceName, principal, host }: Acl): number =>
+  16 + textBytes(resourceName, principal, host)
+
+export const quotaBytes = ({ entity }: Pick<Quota, 'entity'>): number => 200 + textBytes(...Object.values(entity))
+
+export function userBytes ({ name, credentials }: Pick<User, 'name' | 'credentials'>): number {
+  return Object.values(credentials).reduce(
+    (sum, { salt, storedKey, serverKey }) => sum + 64 + salt.length + storedKey.length + serverKey.length,
+    40 + textBytes(name)
+  )
+}
+
+function textBytes (...texts: ReadonlyArray<string | null>): number {
+  return texts.reduce((sum, text) => sum + Buffer.byteLength(text ?? ''), 0)
+}
+
+function packAcl (
+  { resourceType, resourceName, patternType, principal, host, operation, permissionType }: Acl
+): PackedAcl {
+  return [resourceType, resourceName, patternType, principal, host, operation, permissionType]
+}
+
+function unpackAcl (
+  [resourceType, resourceName, patternType, principal, host, operation, permissionType]: PackedAcl
+): Acl {
+  return { resourceType, resourceName, patternType, principal, host, operation, permissionType }
+}
+
+function withOwnBytes (user: User): User {
+  const credentials = Object.entries(user.credentials).map(([mechanism, verifier]) => [mechanism, copyOf(verifier)])
+  return { ...user, credentials: Object.fromEntries(credentials) }
+}
+
+/** Decoded bytes are views that would keep their whole message or snapshot alive. */
+function copyOf ({ iterations, salt, storedKey, serverKey }: ScramVerifier): ScramVerifier {
+  return {
+    iterations,
+    salt: new Uint8Array(salt),
+    storedKey: new Uint8Array(storedKey),
+    serverKey: new Uint8Array(serverKey)
+  }
+}
