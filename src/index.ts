@@ -6,14 +6,15 @@
  */
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
-import type { Broker, BrokerHooks } from './broker/broker.ts'
+import type { ListenerEntry } from './base/config/listeners.ts'
+import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
 
 export { ConfigError } from './base/config/setting.ts'
 export * from './client/index.ts'
 export type { Clock } from './base/clock.ts'
-export type { Broker, BrokerClock, BrokerHooks, BrokerOptions }
+export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, ListenerEntry }
 
 /**
  * Starts a broker in this process.

@@ -1,4 +1,5 @@
 /** The broker's actors: their names for the supervisor, their ids for messages, and the specs they are created from. */
+import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { ActorId } from '../base/domain/ids.ts'
@@ -14,12 +15,11 @@ export const controllerName = 'controller'
 export const groupsName = 'groups'
 export const wheelName = (thread: number): string => `wheel/${thread}`
 export const peersName = (thread: number): string => `peers/${thread}`
-export const listenerName = (thread: number): string => `listener/${thread}`
-export const jobListenerName = 'job-listener'
-export const threadListenerName = (thread: number): string => `thread-listener/${thread}`
+export const listenerName = (listener: string, thread: number): string => `listener/${listener}/${thread}`
+export const threadListenerName = (listener: string, thread: number): string => `thread-listener/${listener}/${thread}`
 export const partitionName = (topicId: string, partition: number): string => `partition/${topicId}/${partition}`
 
-/** Ids follow the order in which broker.ts places the actors. The network actors of the threads come first. */
+/** Ids follow the order in which place-actors.ts places the actors. The network actors of the threads come first. */
 export const networkId = (thread: number): ActorId => thread as ActorId
 export const votesId = (threads: number): ActorId => threads as ActorId
 export const controllerId = (threads: number): ActorId => threads + 1 as ActorId
@@ -65,6 +65,8 @@ export interface ReactorInit {
   readonly broker: BrokerIdentity
   /** The advertised port of each thread, on the broker's host. Empty if threads have no addresses of their own. */
   readonly threadPorts: readonly number[]
+  /** The advertised addresses of the Kafka listeners other than `default`. */
+  readonly listeners: readonly AdvertisedListener[]
   readonly bootId: string
   /** This broker's identity in its cluster, and the last known addresses of its peers. */
   readonly membership: Membership

@@ -6,12 +6,10 @@
  *  threads spawned -> modules loaded --+
  * ```
  */
-import { availableParallelism, hostname } from 'node:os'
+import { availableParallelism } from 'node:os'
 import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
-import { defaultJobsListenerName, defaultListenerName } from '../base/config/listeners.ts'
-import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
+import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
-import type { ThreadIndex } from '../base/domain/ids.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
 import { createMetrics, MetricRow, metrics } from '../base/metrics/metrics.ts'
@@ -30,30 +28,19 @@ import { raftAddresses } from '../discovery/newcomer.ts'
 import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import { canSharePort, holdPort, reservePort } from '../net/listener.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
-import {
-  controllerName,
-  groupsName,
-  jobListenerName,
-  listenerName,
-  peersName,
-  threadListenerName,
-  votesName,
-  wheelName,
-  type ReactorInit,
-  type ReactorSpec
-} from './actor-specs.ts'
+import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
+import { placeActors } from './place-actors.ts'
+import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
-import type { ActorSpec, Placer } from '../runtime/program.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
 import { createBuckets } from '../runtime/shared-buckets.ts'
-import { jobsPortTaken, startFields } from './log-lines/start.ts'
+import { startFields } from './log-lines/start.ts'
 
 /**
  * A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. Nearly all
@@ -82,10 +69,20 @@ export interface BrokerHooks {
   readonly signal?: AbortSignal
 }
 
-const portMax = 65_535
 /** The memory for assembling frames while the broker looks for its cluster. */
 const callBytesMax = 1024 * 1024
 const edge: ReactorSpec = { type: 'network' }
+
+/** A listener of a running broker. */
+export interface BoundListener {
+  readonly name: string
+  readonly protocol: 'kafka' | 'jobs' | 'http'
+  /** The `host:port` on which the broker listens. */
+  readonly address: string
+  readonly port: number
+  /** The port of each thread; empty if the threads have no addresses on this listener. */
+  readonly threadPorts: readonly number[]
+}
 
 /** A broker that runs in this process. */
 export interface Broker {
@@ -97,6 +94,8 @@ export interface Broker {
   readonly jobsPort: number
   /** The port of each thread if `threadAddresses` is set; otherwise empty. */
   readonly threadPorts: readonly number[]
+  /** All listeners, beginning with `default`, which is the one at {@link address}. */
+  readonly listeners: readonly BoundListener[]
   readonly clusterId: string
   /** The number of threads that the broker uses. */
   readonly threads: number
@@ -160,11 +159,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
       await Supervisor.start({ threads, program: reactorUrl(), init, edge, resourceLimits, onEvent })
-    const [{ directory, port, threadPorts, jobsPort, membership }, { broker, directoryId, raftAddress }] = await Promise
+    const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
     let discovery: Discovery
     try {
-      await placeActors(runtime, config, { port, threadPorts, jobsPort, mayMissJobs, threads })
+      await placeActors(runtime, config, listeners, threads)
       discovery = await openDiscovery({
         config,
         membership,
@@ -177,13 +176,17 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
+    const servesJobs = new MetricRow(words, 1).at(metrics.jobListeners) > 0
+    const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)
+    const { address, port, threadPorts } = bound[0]!
     let closing: Promise<void> | undefined
     const running: Broker = {
       host: broker.host,
       port,
-      address: formatAddress({ host: config.bindAddr, port }),
-      jobsPort: new MetricRow(words, 1).at(metrics.jobListeners) > 0 ? jobsPort : 0,
+      address,
+      jobsPort: bound.findLast(({ protocol }) => protocol === 'jobs')?.port ?? 0,
       threadPorts,
+      listeners: bound,
       clusterId: broker.clusterId,
       threads,
       clock: brokerClock(clock, local),
@@ -252,11 +255,8 @@ function withListener (logger: Logger, onInfo: ((text: string) => void) | undefi
 /** The broker's folder, its ports and its membership in the cluster. */
 interface Place {
   readonly directory: DataDirectory | undefined
-  readonly port: number
-  /** The port of each thread; empty if threads have no addresses of their own. */
-  readonly threadPorts: readonly number[]
-  /** 0 if the job queue has no port. */
-  readonly jobsPort: number
+  /** The first is `default`. */
+  readonly listeners: readonly ReservedListener[]
   readonly membership: Membership
 }
 
@@ -271,14 +271,10 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
 }): Promise<Place> {
   const directory = config.dataDir === 'memory' ? undefined : await openDirectory(config)
   try {
-    const port = await reservePort(config.bindAddr, config.bindPort)
-    const threadPorts = config.threadAddresses && threads > 1 ? await reserveThreadPorts(config, port, threads) : []
-    if (config.bindPort === 0) {
-      for (const one of [port, ...threadPorts]) heldPorts.use(holdPort(config.bindAddr, one))
-    }
-    const jobsPort = await reserveJobsPort(config, port, mayMissJobs, logger)
+    const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, logger })
+    const { host, port } = advertisedAddresses(listeners[0]!)
     // This is logged only now, so that a failure of the steps above prints a single error line.
-    logger.info(startFields(version, config, port), 'RingMQ starts')
+    logger.info(startFields(version, config, listeners[0]!.port), 'RingMQ starts')
     const membership = await findMembership({
       config,
       directory,
@@ -286,71 +282,18 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
       logger: withListener(logger, onProgress),
       signal,
       random: cryptoRandom,
-      client: advertised(config, port),
+      client: { host, port },
       features: featureRange
     })
-    return { directory, port, threadPorts, jobsPort, membership }
+    return { directory, listeners, membership }
   } catch (error) {
     await directory?.close(false)
     throw error
   }
 }
 
-async function reserveThreadPorts (
-  { bindAddr, bindPort, threadPort, advertisedPort, jobsPort, raftAddr }: BrokerConfig,
-  port: number,
-  threads: number
-): Promise<number[]> {
-  const first = threadPort === 0 && bindPort !== 0 ? port + 1 : threadPort
-  const wanted = first === 0 ? [] : Array.from({ length: threads }, (_, thread) => first + thread)
-  const taken = new Map([[port, 'bind_port'], [jobsPort, 'jobs_port'], [parseAddress(raftAddr)?.port, 'raft_addr']])
-  for (const one of wanted) {
-    const problem = one > portMax
-      ? `the last port is ${portMax}`
-      : taken.has(one)
-      ? `${taken.get(one)} has it`
-      : undefined
-    if (problem !== undefined) {
-      throw new Error(
-        `the threads need the ports ${first} to ${
-          wanted.at(-1)
-        }, but not ${one}, as ${problem}; choose others with thread_port`
-      )
-    }
-  }
-  if (threadPort === 0 && advertisedPort + threads > portMax) {
-    throw new Error(
-      `clients would find the threads after port ${advertisedPort}, and the last port is ${portMax}; ` +
-        'choose another advertised_port, or thread_port'
-    )
-  }
-  const ports: number[] = []
-  while (ports.length < threads) {
-    const reserved = await reservePort(bindAddr, wanted[ports.length] ?? 0)
-    // The system may choose the same port twice, because nothing listens on it yet.
-    if (!ports.includes(reserved)) ports.push(reserved)
-  }
-  return ports
-}
-
-/** @returns 0 if the port is disabled, or if it is taken and `mayMissJobs` is set */
-async function reserveJobsPort (
-  { bindAddr, jobsPort }: BrokerConfig,
-  kafkaPort: number,
-  mayMissJobs: boolean,
-  logger: Logger
-): Promise<number> {
-  if (jobsPort === 0) return 0
-  try {
-    if (jobsPort === kafkaPort) {
-      throw Object.assign(new Error('the port is that of Kafka clients'), { code: 'EADDRINUSE', port: jobsPort })
-    }
-    return await reservePort(bindAddr, jobsPort)
-  } catch (error) {
-    if (!mayMissJobs || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    logger.warn({ port: jobsPort }, jobsPortTaken)
-    return 0
-  }
+function boundListener ({ config: { name, protocol, bind }, port, threadPorts }: ReservedListener): BoundListener {
+  return { name, protocol, address: formatAddress({ host: bind.host, port }), port, threadPorts }
 }
 
 function peerCalls (logger: Logger): PeerCalls {
@@ -366,9 +309,10 @@ function reactorInit (
   threads: number,
   words: SharedArrayBuffer,
   logger: LoggerOptions,
-  { directory, port, threadPorts, membership }: Place
+  { directory, listeners, membership }: Place
 ): ReactorInit {
-  const identity = { nodeId: membership.nodeId, clusterId: membership.clusterId, ...advertised(config, port) }
+  const [first, ...others] = listeners.filter(({ config }) => config.protocol === 'kafka').map(advertisedAddresses)
+  const { host, port, threadPorts } = first!
   return {
     config,
     metrics: words,
@@ -378,12 +322,9 @@ function reactorInit (
     threads,
     logger,
     poolSize: poolSize(),
-    broker: identity,
-    // If the broker's port is mapped to another advertised port, the thread ports that follow it are assumed to be
-    // mapped by the same offset. That does not apply to ports that the system chose, which are not consecutive.
-    threadPorts: config.threadPort === 0 && config.bindPort !== 0
-      ? threadPorts.map(own => own + identity.port - port)
-      : threadPorts,
+    broker: { nodeId: membership.nodeId, clusterId: membership.clusterId, host, port },
+    threadPorts,
+    listeners: others,
     bootId: directory?.bootId ?? '',
     membership,
     // A broker in memory has no folder, but registers as the founder of its cluster.
@@ -421,80 +362,6 @@ function threadsOf ({ threads }: BrokerConfig): number {
 /** Returns the size of libuv's thread pool, which is fixed at process start. An embedded broker may get the default. */
 function poolSize (): number {
   return Number(process.env.UV_THREADPOOL_SIZE ?? 4)
-}
-
-/** Places the permanent actors. The order of the calls must give them the ids that actor-specs.ts computes. */
-async function placeActors (
-  placer: Placer,
-  config: BrokerConfig,
-  { port, threadPorts, jobsPort, mayMissJobs, threads }: Omit<Place, 'directory' | 'membership'> & {
-    mayMissJobs: boolean
-    threads: number
-  }
-): Promise<void> {
-  const listeners = canSharePort ? threads : 1
-  const raft = raftAddresses(config)
-  const place = async (name: string, spec: ReactorSpec, thread = 0): Promise<void> => {
-    await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
-  }
-  // The controller reads its vote as soon as it runs, so `votes` goes first. Listeners wait for the metadata
-  // themselves.
-  await place(votesName, { type: 'votes' })
-  await Promise.all([
-    place(controllerName, { type: 'controller' }),
-    place(groupsName, { type: 'groups' }),
-    ...Array.from({ length: threads }, (_, thread) => place(wheelName(thread), { type: 'wheel' }, thread)),
-    ...raft === undefined
-      ? []
-      : Array.from(
-        { length: threads },
-        (_, thread) =>
-          place(peersName(thread), {
-            type: 'peers',
-            listen: thread < listeners ? { ...raft.bind, reusePort: listeners > 1 } : undefined
-          }, thread)
-      ),
-    ...Array.from(
-      { length: listeners },
-      (_, thread) =>
-        place(listenerName(thread), {
-          type: 'listener',
-          name: defaultListenerName,
-          host: config.bindAddr,
-          port,
-          reusePort: listeners > 1
-        }, thread)
-    ),
-    ...threadPorts.map(async (own, thread) =>
-      await place(threadListenerName(thread), {
-        type: 'listener',
-        name: defaultListenerName,
-        host: config.bindAddr,
-        port: own,
-        reusePort: false,
-        ofThread: true
-      }, thread)
-    ),
-    // Only one thread listens for job clients, because a shared port could also be shared with another broker.
-    ...jobsPort === 0
-      ? []
-      : [
-        place(jobListenerName, {
-          type: 'listener',
-          name: defaultJobsListenerName,
-          host: config.bindAddr,
-          port: jobsPort,
-          reusePort: false,
-          optional: mayMissJobs
-        })
-      ]
-  ])
-}
-
-/** Returns the address to which clients are told to connect. */
-function advertised ({ advertisedAddr, advertisedPort, bindAddr }: BrokerConfig, port: number): HostPort {
-  const here = bindAddr === '0.0.0.0' || bindAddr === '::' ? hostname() : bindAddr
-  return { host: advertisedAddr !== '' ? advertisedAddr : here, port: advertisedPort !== 0 ? advertisedPort : port }
 }
 
 function discoveryMetrics (row: MetricRow): DiscoveryMetrics {

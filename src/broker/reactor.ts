@@ -498,7 +498,8 @@ class Reactor {
       raftHost: raftAddress?.host ?? '',
       raftPort: raftAddress?.port ?? 0,
       rack: config.rack === '' ? null : config.rack,
-      features: featureRange
+      features: featureRange,
+      ...init.listeners.length === 0 ? {} : { listeners: init.listeners }
     }
     const notes = this.#logs.notes(metadataTopicId, 0)
     const { log, state, entries } = await this.#openMetadata(registration)

@@ -267,6 +267,7 @@ export class SimBroker {
       poolSize: 4,
       broker: { nodeId: membership.nodeId, clusterId: membership.clusterId, ...client },
       threadPorts: [],
+      listeners: [],
       bootId: directory.bootId!,
       membership,
       directoryId: directory.identity.directoryId,
@@ -293,7 +294,7 @@ export class SimBroker {
       place(groupsName, { type: 'groups' }),
       place(wheelName(0), { type: 'wheel' }),
       ...raft === undefined ? [] : [place(peersName(0), { type: 'peers', listen: { ...raft.bind, reusePort: false } })],
-      place(listenerName(0), { type: 'listener', name: 'default', ...client, reusePort: false })
+      place(listenerName('default', 0), { type: 'listener', name: 'default', ...client, reusePort: false })
     ])
     this.#world.note('runs', this.number, () => `run ${incarnation.number}`)
   }

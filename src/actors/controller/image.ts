@@ -145,10 +145,21 @@ export function clusterImage (
 }
 
 export function brokerImage (
-  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced }: Omit<
+  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, listeners }: Omit<
     BrokerState,
     'epoch' | 'draining' | 'features' | 'directoryId'
   >
 ): BrokerImage {
-  return { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced }
+  return {
+    nodeId,
+    member,
+    name,
+    host,
+    port,
+    raftHost,
+    raftPort,
+    rack,
+    fenced,
+    ...listeners === undefined ? {} : { listeners }
+  }
 }

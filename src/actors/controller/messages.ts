@@ -339,6 +339,15 @@ export interface FeatureRange {
   readonly max: number
 }
 
+/** The addresses at which Kafka clients reach a broker on one of its listeners. */
+export interface AdvertisedListener {
+  readonly name: string
+  readonly host: string
+  readonly port: number
+  /** The port of each thread, on the same host; empty if the threads have no addresses on this listener. */
+  readonly threadPorts: readonly number[]
+}
+
 /** A broker's description of itself. */
 export interface BrokerRegistration {
   /** The setting `node_id`. */
@@ -351,6 +360,8 @@ export interface BrokerRegistration {
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
+  /** The Kafka listeners other than `default`. Omitted if there are none, and not stored below `securityLevel`. */
+  readonly listeners?: readonly AdvertisedListener[] | undefined
 }
 
 /**
@@ -467,6 +478,8 @@ export interface BrokerImage {
    * own.
    */
   readonly threadPorts?: readonly number[] | undefined
+  /** The addresses for the clients of other listeners than `default`. Omitted if there are none. */
+  readonly listeners?: readonly AdvertisedListener[] | undefined
   /**
    * Whether the broker's session has expired. A fenced broker gets no new work, and leads no partition that another
    * broker can lead.

@@ -3,11 +3,16 @@
  * node.
  */
 import { hostPattern } from '../../base/address.ts'
+import { listenersMax } from '../../base/config/listeners.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/domain/ids.ts'
-import { noNode, type BrokerRegistration, type FeatureRange } from './messages.ts'
+import { securityLevel } from '../../base/versions.ts'
+import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
+
+const namePattern = /^[\w.-]{1,128}$/
+const threadPortsMax = 1024
 
 /**
  * Sent by a broker's controller, to register its current details under the ids that it already has. The reply is
@@ -49,15 +54,18 @@ export function decideJoin (
   // The data folder identifies the broker, even if its name has changed.
   const member = memberWith(body.directoryId, state)
   if (member !== undefined) {
+    const nodeId = state.nodeOf(member)!
+    // A join request has no listeners, so the stored ones stay until the broker registers.
+    const { listeners } = state.brokers.get(nodeId) ?? {}
     return decideRegistration(
-      { kind: 'register-broker', nodeId: state.nodeOf(member)!, member, body },
+      { kind: 'register-broker', nodeId, member, body: { ...body, listeners } },
       { state, isReachable }
     )
   }
   const nodeId = state.nodeByName(body.name) ?? state.nodeNext
   const broker = state.brokers.get(nodeId)
   if (broker !== undefined && isReachable(broker)) return collision(body)
-  return registered(body, nodeId, state.memberNext, undefined)
+  return registered(atLevel(body, state.featureLevel), nodeId, state.memberNext, undefined)
 }
 
 /** Decides the registration of a broker that already has its ids and reports its current address. */
@@ -80,25 +88,39 @@ export function decideRegistration (
     return rejection(ErrorCode.DUPLICATE_RESOURCE, `the node_id ${body.name} belongs to node ${owner}`)
   }
   const broker = state.brokers.get(nodeId)
-  if (broker === undefined || broker.member === member) return registered(body, nodeId, member, broker)
+  const stored = atLevel(body, state.featureLevel)
+  if (broker === undefined || broker.member === member) return registered(stored, nodeId, member, broker)
   // An earlier data folder of the node has returned. It is rejected while the folder that replaced it is running.
-  return isReachable(broker) ? collision(body) : registered(body, nodeId, member, undefined)
+  return isReachable(broker) ? collision(body) : registered(stored, nodeId, member, undefined)
+}
+
+/** Returns the part of a registration that brokers at this feature level can store. */
+export function atLevel (body: BrokerRegistration, level: number): BrokerRegistration {
+  const { listeners: _listeners, ...older } = body
+  return level >= securityLevel ? body : older
 }
 
 /** Whether a registration is well formed. It comes from the network, so it is validated before use. */
 function isWellFormed (
-  { name, directoryId, host, port, raftHost, raftPort, rack, features }: {
+  { name, directoryId, host, port, raftHost, raftPort, rack, features, listeners = [] }: {
     readonly [Field in keyof BrokerRegistration]: unknown
   }
 ): boolean {
   const isText = (value: unknown, pattern: RegExp): boolean => typeof value === 'string' && pattern.test(value)
   const isPort = (value: unknown): boolean =>
     Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 65535
+  const isListener = (listener: Partial<AdvertisedListener> | null): boolean =>
+    isText(listener?.name, namePattern) && isText(listener?.host, hostPattern) && isPort(listener?.port) &&
+    isList(listener?.threadPorts, threadPortsMax, isPort)
   const { min, max } = (features ?? {}) as Partial<FeatureRange>
-  return isText(name, /^[\w.-]{1,128}$/) && isText(directoryId, /^[\w-]{1,64}$/) && isText(host, hostPattern) &&
+  return isText(name, namePattern) && isText(directoryId, /^[\w-]{1,64}$/) && isText(host, hostPattern) &&
     isPort(port) && isText(raftHost, hostPattern) && isPort(raftPort) &&
-    (rack === null || isText(rack, /^.{1,255}$/)) && Number.isInteger(min) && Number.isInteger(max)
+    (rack === null || isText(rack, /^.{1,255}$/)) && Number.isInteger(min) && Number.isInteger(max) &&
+    isList(listeners, listenersMax, isListener)
 }
+
+const isList = (value: unknown, countMax: number, isItem: (item: never) => boolean): boolean =>
+  Array.isArray(value) && value.length <= countMax && (value as never[]).every(isItem)
 
 function bodyProblem (body: BrokerRegistration, { featureLevel }: MetadataState): RegistrationDecided | undefined {
   if (!isWellFormed(body)) return rejection(ErrorCode.INVALID_REQUEST, 'the registration is malformed')
@@ -148,10 +170,11 @@ function registered (
   broker: BrokerState | undefined
 ): RegistrationDecided {
   const { name, directoryId, host, port, raftHost, raftPort, rack, features } = body
+  const listeners = body.listeners?.map(({ name, host, port, threadPorts }) => ({ name, host, port, threadPorts }))
   const same = broker !== undefined && broker.name === name && broker.host === host && broker.port === port &&
     broker.raftHost === raftHost && broker.raftPort === raftPort &&
     broker.rack === rack && broker.features.min === features.min && broker.features.max === features.max &&
-    broker.directoryId === directoryId
+    broker.directoryId === directoryId && JSON.stringify(broker.listeners) === JSON.stringify(listeners)
   const record: BrokerRegistered | undefined = same
     ? undefined
     : {
@@ -166,6 +189,7 @@ function registered (
       raftPort,
       rack,
       features: { min: features.min, max: features.max },
+      ...listeners === undefined ? {} : { listeners },
       // A new member starts fenced, because it runs nothing yet. It is unfenced by its first heartbeat that reports it
       // as ready.
       fenced: broker?.fenced ?? true

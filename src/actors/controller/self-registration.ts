@@ -6,7 +6,7 @@ import type { Respond } from './replies.ts'
 import type { BrokerBeat } from './peer-messages.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
-import { isCurrent, type RegisterBroker } from './registration.ts'
+import { atLevel, isCurrent, type RegisterBroker } from './registration.ts'
 
 export class SelfRegistration {
   readonly #options: ControllerOptions
@@ -59,7 +59,8 @@ export class SelfRegistration {
    * lost. The request is idempotent.
    */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
-    const { nodeId, member, registration, note } = this.#options
+    const { nodeId, member, note } = this.#options
+    const registration = atLevel(this.#options.registration, this.#state.featureLevel)
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)
     if (isRegistered()) return
     request({ kind: 'register-broker', nodeId, member, body: registration }, reply => {

@@ -102,6 +102,7 @@ export interface ListenerSettings {
   readonly threadAddresses: boolean
   readonly threadPort: number
   readonly jobsPort: number
+  readonly raftAddr: string
   readonly securityMode: SecurityMode
   readonly securityDir: string
   readonly oauthIssuer: string
@@ -178,6 +179,12 @@ function contradictions (entry: Fields, entries: readonly Fields[], settings: Li
   const { name, protocol, bind, advertised, thread_port: threadPort, tls, auth, principal } = entry
   const isDefault = name === defaultListenerName
   const byCertificate = auth.includes('certificate') || (protocol === 'jobs' && auth.length === 0 && principal === '')
+  const portOf = (address: string): number | undefined => parseAddress(address)?.port
+  const otherPorts = [
+    settings.bindPort,
+    portOf(settings.raftAddr),
+    ...entries.slice(0, entries.indexOf(entry)).map(other => portOf(other.bind))
+  ]
   const rules: Array<[isBroken: boolean, remedy: string]> = [
     [entries.find(other => other.name === name) !== entry, 'two entries have this name; rename one'],
     [name === defaultJobsListenerName, 'this is the name of the listener on jobs_port; choose another'],
@@ -185,6 +192,10 @@ function contradictions (entry: Fields, entries: readonly Fields[], settings: Li
       isDefault && (protocol !== 'kafka' || bind !== '' || advertised !== '' || threadPort !== ''),
       'it serves Kafka clients at the addresses of bind_addr, bind_port, advertised_addr, advertised_port and ' +
       'thread_port; remove protocol, bind, advertised and thread_port from the entry'
+    ],
+    [
+      portOf(bind) !== undefined && otherPorts.includes(portOf(bind)),
+      'bind_port, raft_addr or another listener has the same port; choose another'
     ],
     [!isDefault && bind === '', 'bind is missing; give it HOST:PORT'],
     [

@@ -11,9 +11,11 @@
  * which tools read, name brokers.
  */
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { threadNodeId } from '../../base/domain/thread-node.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
+import { allOnListener, onListener } from './listener-addresses.ts'
 
 export type ClientNode = Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }
 
@@ -34,8 +36,8 @@ export class ThreadAddresses {
    * Returns the threads with their own address, of all live brokers. Clients forget any node that the latest Metadata
    * response omits.
    */
-  nodes ({ live }: MetadataCache): ClientNode[] {
-    return live.flatMap(({ nodeId, host, rack, threadPorts = [] }) =>
+  nodes ({ live }: MetadataCache, listener: ListenerConfig): ClientNode[] {
+    return allOnListener(live, listener).flatMap(({ nodeId, host, rack, threadPorts = [] }) =>
       threadPorts.map((port, thread) => ({ nodeId: threadNodeId(nodeId, thread), host, port, rack }))
     )
   }
@@ -43,10 +45,10 @@ export class ThreadAddresses {
   /**
    * Returns the node id of the thread that leads a partition, or undefined if the thread is unknown or has no address.
    */
-  leaderOf (partition: PartitionImage, metadata: MetadataCache): number | undefined {
+  leaderOf (partition: PartitionImage, metadata: MetadataCache, listener: ListenerConfig): number | undefined {
     const { leader, actor } = partition
     const thread = leader === metadata.cluster.self && actor !== noActor ? this.#threadOf(actor) : partition.thread
-    return thread === undefined || metadata.broker(leader)?.threadPorts?.[thread] === undefined
+    return thread === undefined || onListener(metadata.broker(leader), listener)?.threadPorts?.[thread] === undefined
       ? undefined
       : threadNodeId(leader, thread)
   }

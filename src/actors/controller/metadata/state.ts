@@ -439,6 +439,7 @@ export class MetadataState {
       raftPort,
       rack,
       features,
+      ...record.listeners === undefined ? {} : { listeners: record.listeners },
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
       // A draining broker keeps draining when it returns with a new data folder.

@@ -8,6 +8,7 @@ import {
   type QuorumDescribed,
   type QuorumMember
 } from '../../../actors/controller/messages.ts'
+import type { ListenerConfig } from '../../../base/config/listeners.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -18,6 +19,7 @@ import type { drainBroker } from '../../../protocol/apis/drain-broker.ts'
 import type { unregisterBroker } from '../../../protocol/apis/unregister-broker.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import { clusterStatus as describeImage } from '../../gateway/cluster-status.ts'
+import { allOnListener, onListener } from '../listener-addresses.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController } from './ask-controller.ts'
@@ -29,21 +31,26 @@ const metadataTopics = new Set(['__cluster_metadata', '__metadata'])
 const endpointBrokers = 1
 const endpointControllers = 2
 
-/** Returns the live brokers, or only this broker until the controller has reported any. */
+/** Returns the live brokers that have this listener, or only this broker until the controller has reported any. */
 export function liveBrokers (
-  { metadata, options }: RequestContext
+  { metadata, options }: RequestContext,
+  listener: ListenerConfig
 ): ReadonlyArray<Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }> {
   const { nodeId, host, port } = options.broker
-  return metadata.live.length > 0 ? metadata.live : [{ nodeId, host, port, rack: null }]
+  const live = allOnListener(metadata.live, listener)
+  if (live.length > 0) return live
+  return [onListener(metadata.broker(nodeId as NodeId), listener) ?? { nodeId, host, port, rack: null }]
 }
 
 /**
- * Returns the controller id for clients: the active controller, or this broker while none is known. Either works,
- * because every broker forwards requests to the active controller.
+ * Returns the controller id for clients: the active controller, or this broker if none is known or it lacks the
+ * listener. Either works, because every broker forwards requests to the active controller.
  */
-export function controllerOf ({ metadata, options }: RequestContext): number {
+export function controllerOf ({ metadata, options }: RequestContext, listener: ListenerConfig): number {
   const { controller } = metadata.cluster
-  return controller === noNode ? options.broker.nodeId : controller
+  const broker = metadata.broker(controller)
+  const isHidden = broker !== undefined && onListener(broker, listener) === undefined
+  return controller === noNode || isHidden ? options.broker.nodeId : controller
 }
 
 export function handleDescribeCluster (
@@ -53,8 +60,16 @@ export function handleDescribeCluster (
 ): boolean {
   const { endpointType, includeFencedBrokers, includeClusterAuthorizedOperations } = request
   const isKnown = endpointType === endpointBrokers
-  const live = liveBrokers(context).map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack }))
-  const fenced = includeFencedBrokers ? context.metadata.cluster.brokers.filter(({ fenced }) => fenced) : []
+  const { listener } = exchange.session
+  const live = liveBrokers(context, listener).map(({ nodeId, host, port, rack }) => ({
+    brokerId: nodeId,
+    host,
+    port,
+    rack
+  }))
+  const fenced = includeFencedBrokers
+    ? allOnListener(context.metadata.cluster.brokers, listener).filter(({ fenced }) => fenced)
+    : []
   exchange.respond(
     {
       errorCode: isKnown
@@ -65,7 +80,7 @@ export function handleDescribeCluster (
       errorMessage: isKnown ? null : "controllers listen on the brokers' own addresses",
       endpointType,
       clusterId: context.options.broker.clusterId,
-      controllerId: controllerOf(context),
+      controllerId: controllerOf(context, listener),
       brokers: isKnown
         ? [
           ...live,

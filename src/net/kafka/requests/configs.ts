@@ -194,7 +194,10 @@ export function handleListConfigResources (
     return true
   }
   const brokers = [configResource.broker, configResource.brokerLogger].filter(isRequested).flatMap(resourceType =>
-    liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType }))
+    liveBrokers(context, exchange.session.listener).map(({ nodeId }) => ({
+      resourceName: String(nodeId),
+      resourceType
+    }))
   )
   const topics = isRequested(configResource.topic)
     ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))

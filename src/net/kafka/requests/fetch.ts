@@ -22,6 +22,7 @@ import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
 import type { Exchange, Work } from '../session.ts'
 import { FetchSession, fetchTargets, sessionPartitionsMax, type FetchTarget } from '../fetch-session.ts'
+import { onListener } from '../listener-addresses.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { TimeWaiter } from '../../gateway/gateway.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
@@ -267,7 +268,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const partition = image?.partitions[index]
     const nodeId = partition === undefined ? noNode : preferredReplica(partition, this.#rack, index, metadata)
     const { session, startedAt } = this.#exchange
-    return nodeId === noNode || session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
+    if (onListener(metadata.broker(nodeId), session.listener) === undefined) return noNode
+    return session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
   }
 
   /**
@@ -443,7 +445,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       }
       let currentLeader: PartitionResponse['currentLeader'] = null
       if (errorCode !== ErrorCode.NONE && this.#exchange.session.takesHints) {
-        hints ??= new LeaderHints(this.#context)
+        hints ??= new LeaderHints(this.#context, this.#exchange.session.listener)
         currentLeader = hints.of(
           errorCode,
           this.#context.metadata.find(target.topic, target.topicId)?.partitions[target.index]

@@ -5,6 +5,7 @@ import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../bas
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { findCoordinator } from '../../../protocol/apis/find-coordinator.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
+import { onListener } from '../listener-addresses.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
@@ -35,7 +36,7 @@ const notFound = (errorCode: number, errorMessage: string): Found => ({
 export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const missing = missingTopic(request.keyType, context.gateway)
   const respond = (problem: string): Response => {
-    const find = (key: string): Found => findOne(request.keyType, key, exchange.version, context.gateway, problem)
+    const find = (key: string): Found => findOne(request.keyType, key, exchange, context.gateway, problem)
     return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
   }
   if (missing === undefined) {
@@ -64,7 +65,7 @@ function missingTopic (keyType: number, { coordinators, transactions }: Gateway)
 function findOne (
   keyType: number,
   key: string,
-  version: number,
+  { version, session: { listener } }: Exchange,
   { coordinators, transactions }: Gateway,
   problem: string
 ): Found {
@@ -81,6 +82,13 @@ function findOne (
   }
   const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
   if (broker === undefined) return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
-  const { nodeId, host, port } = broker
+  const reachable = onListener(broker, listener)
+  if (reachable === undefined) {
+    return notFound(
+      ErrorCode.COORDINATOR_NOT_AVAILABLE,
+      `the coordinator is broker ${broker.nodeId}, which has no listener ${listener.name}`
+    )
+  }
+  const { nodeId, host, port } = reachable
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, host, port }
 }

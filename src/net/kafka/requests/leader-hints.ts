@@ -6,9 +6,11 @@
  * Source: KIP-951.
  */
 import { noActor, noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
+import type { ListenerConfig } from '../../../base/config/listeners.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
+import { onListener } from '../listener-addresses.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ClientNode, ThreadAddresses } from '../thread-addresses.ts'
 
@@ -21,9 +23,11 @@ export interface Leader {
 export class LeaderHints {
   readonly #metadata: MetadataCache
   readonly #threads: ThreadAddresses | undefined
+  readonly #listener: ListenerConfig
   readonly #nodes = new Map<number, ClientNode>()
 
-  constructor ({ metadata, options }: Pick<RequestContext, 'metadata' | 'options'>) {
+  constructor ({ metadata, options }: Pick<RequestContext, 'metadata' | 'options'>, listener: ListenerConfig) {
+    this.#listener = listener
     this.#metadata = metadata
     this.#threads = options.threads
   }
@@ -43,7 +47,7 @@ export class LeaderHints {
   #broker (errorCode: number, leader: NodeId): ClientNode | undefined {
     // The local partition has just replied that it does not lead, so the metadata is stale.
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && leader === this.#metadata.cluster.self) return undefined
-    const broker = this.#metadata.broker(leader)
+    const broker = onListener(this.#metadata.broker(leader), this.#listener)
     return broker?.fenced === false ? broker : undefined
   }
 
@@ -52,8 +56,10 @@ export class LeaderHints {
     const isOwn = partition.leader === this.#metadata.cluster.self
     // A partition without an actor has left this broker, and the metadata does not have its new leader yet.
     if (isOwn && (partition.actor === noActor || this.#threads?.isHere(partition.actor) === true)) return undefined
-    const id = this.#threads?.leaderOf(partition, this.#metadata)
-    return id === undefined ? undefined : this.#threads!.nodes(this.#metadata).find(({ nodeId }) => nodeId === id)
+    const id = this.#threads?.leaderOf(partition, this.#metadata, this.#listener)
+    return id === undefined
+      ? undefined
+      : this.#threads!.nodes(this.#metadata, this.#listener).find(({ nodeId }) => nodeId === id)
   }
 
   /** The addresses of all leaders in the hints. */

@@ -7,6 +7,7 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../protocol/apis/describe-topic-partitions.ts'
 import type { metadata } from '../../../protocol/apis/metadata.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
+import { onListener } from '../listener-addresses.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ThreadAddresses } from '../thread-addresses.ts'
@@ -26,13 +27,15 @@ type PagedResponse = ResponseOf<typeof describeTopicPartitions>
 const largePartitions = 1000
 /** How long a request that auto-creates a topic waits for the partitions to have leaders. */
 const autoCreateMs = 5000
+/** Clients that use an earlier version of Metadata do not know LISTENER_NOT_FOUND, and would not retry. */
+const listenerErrorVersion = 6
 
 export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
   // Version 0 has no null, so an empty list means all topics.
   const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
   const missing = namesToCreate(request, context)
   if (missing.length === 0) {
-    const response = describe(request, context)
+    const response = describe(exchange, request, context)
     if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) {
       exchange.session.holdForLargeResponse()
     }
@@ -49,7 +52,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
       timeoutMs: autoCreateMs
     },
     autoCreateMs * 2,
-    () => describe(request, context),
+    () => describe(exchange, request, context),
     (reply: TopicsCreated) => {
       // The controller may have rejected some of the topics. The others are in the metadata by now.
       const rejected = new Map(
@@ -58,7 +61,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
         )
           .map(result => [result.name, result.errorCode])
       )
-      const response = describe(request, context)
+      const response = describe(exchange, request, context)
       return {
         ...response,
         topics: response.topics.map(topic =>
@@ -80,19 +83,22 @@ function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, con
   return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
 }
 
-function describe (request: MetadataRequest, context: RequestContext): MetadataResponse {
+function describe (exchange: Exchange, request: MetadataRequest, context: RequestContext): MetadataResponse {
   const { topics } = request
   const { threads } = context.options
+  const { listener } = exchange.session
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotRequested
   const described = topics === null
     ? [...context.metadata.topics()].map(topic => ({
-      ...describeTopic(topic, context, threads),
+      ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
     : distinctBy(topics, ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`).map(
       ({ name, topicId }) => {
         const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
-        if (image !== undefined) return { ...describeTopic(image, context, threads), topicAuthorizedOperations }
+        if (image !== undefined) {
+          return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
+        }
         const errorCode = name === null
           ? ErrorCode.UNKNOWN_TOPIC_ID
           : topicNameProblem(name) !== undefined
@@ -104,25 +110,31 @@ function describe (request: MetadataRequest, context: RequestContext): MetadataR
       }
     )
   return {
-    brokers: [...liveBrokers(context), ...threads?.nodes(context.metadata) ?? []],
+    brokers: [...liveBrokers(context, listener), ...threads?.nodes(context.metadata, listener) ?? []],
     clusterId: context.options.broker.clusterId,
-    controllerId: controllerOf(context),
+    controllerId: controllerOf(context, listener),
     topics: described,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
   }
 }
 
 /** @param threads  if given, leaders are reported as individual threads instead of brokers */
-function describeTopic (topic: TopicImage, context: RequestContext, threads?: ThreadAddresses): MetadataTopic {
+function describeTopic (
+  exchange: Exchange,
+  topic: TopicImage,
+  context: RequestContext,
+  threads?: ThreadAddresses
+): MetadataTopic {
   const { name, id } = topic
   const internal = isInternal(topic)
   const partitions = topic.partitions.map((partition, index) =>
-    describePartition(partition, index, context, internal ? undefined : threads)
+    describePartition(exchange, partition, index, context, internal ? undefined : threads)
   )
   return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions }
 }
 
 function describePartition (
+  { api, version, session: { listener } }: Exchange,
   partition: PartitionImage,
   index: number,
   { metadata }: RequestContext,
@@ -130,11 +142,13 @@ function describePartition (
 ): MetadataTopic['partitions'][number] {
   const { term, leader, replicas, isr, adding, removing, offline } = partition
   // A leader on a fenced broker is unreachable, so clients are told to wait for the next leader.
-  const isLed = metadata.broker(leader)?.fenced === false
+  const broker = metadata.broker(leader)
+  const isLed = onListener(broker, listener)?.fenced === false
+  const namesListener = broker?.fenced === false && (api.name !== 'metadata' || version >= listenerErrorVersion)
   return {
-    errorCode: isLed ? ErrorCode.NONE : ErrorCode.LEADER_NOT_AVAILABLE,
+    errorCode: isLed ? ErrorCode.NONE : namesListener ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE,
     index,
-    leaderId: isLed ? threads?.leaderOf(partition, metadata) ?? leader : -1,
+    leaderId: isLed ? threads?.leaderOf(partition, metadata, listener) ?? leader : -1,
     leaderEpoch: term === 0 ? -1 : term,
     // During a reassignment, both the old and the new replicas are listed.
     replicaNodes: adding.length + removing.length === 0
@@ -175,7 +189,7 @@ export function handleDescribeTopicPartitions (
       continue
     }
     const start = cursor !== null && name === cursor.topicName ? Math.max(0, cursor.partitionIndex) : 0
-    const topic = describeTopic(image, context)
+    const topic = describeTopic(exchange, image, context)
     const page = topic.partitions.slice(start, start + remaining)
     described.push({
       ...topic,

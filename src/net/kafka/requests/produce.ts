@@ -274,7 +274,7 @@ class ProduceRequest implements Requester {
   /** Returns the response with leader hints for the partitions that are led elsewhere. */
   #withHints (): Response {
     const { metadata } = this.#context
-    const hints = new LeaderHints(this.#context)
+    const hints = new LeaderHints(this.#context, this.#exchange.session.listener)
     const topics = this.#topics.map(topic => ({
       ...topic,
       partitions: topic.partitions.map(partition => ({

@@ -7,6 +7,7 @@ import { LeaderHints } from '../../../../src/net/kafka/requests/leader-hints.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { MetadataCache } from '../../../../src/net/gateway/metadata-cache.ts'
 import { Placement, threadOf } from '../../../../src/runtime/placement.ts'
+import { plainListener } from '../../../listeners.ts'
 import { brokerImage, clusterImage, partitionImage } from '../../network-kit.ts'
 
 t.test('a partition that has left this broker, while the image still names it as the leader, gets no hint', async t => {
@@ -15,5 +16,5 @@ t.test('a partition that has left this broker, while the image still names it as
   metadata.replace([], clusterImage([{ ...brokerImage(1), threadPorts: [9093, 9094] }]))
   const options = { threads: new ThreadAddresses(0, actor => threadOf(placement.lookup(actor))) } as RequestOptions
   const partition = { ...partitionImage({ leader: 1, actor: noActor }), thread: 1 }
-  t.equal(new LeaderHints({ metadata, options }).of(ErrorCode.NOT_LEADER_OR_FOLLOWER, partition), null)
+  t.equal(new LeaderHints({ metadata, options }, plainListener).of(ErrorCode.NOT_LEADER_OR_FOLLOWER, partition), null)
 })

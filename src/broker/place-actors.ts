@@ -1,0 +1,70 @@
+/** Places the permanent actors of a broker on its threads. */
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { ThreadIndex } from '../base/domain/ids.ts'
+import { raftAddresses } from '../discovery/newcomer.ts'
+import { canSharePort } from '../net/listener.ts'
+import type { ActorSpec, Placer } from '../runtime/program.ts'
+import {
+  controllerName,
+  groupsName,
+  listenerName,
+  peersName,
+  type ReactorSpec,
+  threadListenerName,
+  votesName,
+  wheelName
+} from './actor-specs.ts'
+import type { ReservedListener } from './listener-ports.ts'
+
+type Placed = [name: string, spec: ReactorSpec, thread?: number]
+
+/** The order of placement must give the actors the ids that actor-specs.ts computes. */
+export async function placeActors (
+  placer: Placer,
+  config: BrokerConfig,
+  listeners: readonly ReservedListener[],
+  threads: number
+): Promise<void> {
+  const sharing = canSharePort ? threads : 1
+  const raft = raftAddresses(config)
+  const place = async ([name, spec, thread = 0]: Placed): Promise<void> => {
+    await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
+  }
+  // The controller reads its vote as soon as it runs, so `votes` goes first. Listeners wait for the metadata
+  // themselves.
+  await place([votesName, { type: 'votes' }])
+  const others: Placed[] = [
+    [controllerName, { type: 'controller' }],
+    [groupsName, { type: 'groups' }],
+    ...onThreads(threads, thread => [wheelName(thread), { type: 'wheel' }, thread]),
+    ...raft === undefined ? [] : onThreads(threads, thread => [
+      peersName(thread),
+      { type: 'peers', listen: thread < sharing ? { ...raft.bind, reusePort: sharing > 1 } : undefined },
+      thread
+    ]),
+    // Only one thread listens for job clients, because a shared port could also be shared with another broker.
+    ...listeners.flatMap(listener => listenerActors(listener, listener.config.protocol === 'jobs' ? 1 : sharing))
+  ]
+  await Promise.all(others.map(place))
+}
+
+/** @param sharing  the number of threads that listen on the listener's own port */
+function listenerActors ({ config, port, threadPorts, isOptional }: ReservedListener, sharing: number): Placed[] {
+  const { name, bind: { host } } = config
+  const spec = { type: 'listener', name, host } as const
+  return [
+    ...onThreads(sharing, thread => [
+      listenerName(name, thread),
+      { ...spec, port, reusePort: sharing > 1, optional: isOptional },
+      thread
+    ]),
+    ...threadPorts.map((port, thread): Placed => [
+      threadListenerName(name, thread),
+      { ...spec, port, reusePort: false, ofThread: true },
+      thread
+    ])
+  ]
+}
+
+const onThreads = (count: number, actorOf: (thread: number) => Placed): Placed[] =>
+  Array.from({ length: count }, (_, thread) => actorOf(thread))
