@@ -7,6 +7,7 @@
  *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
  * ```
  */
+import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -14,9 +15,10 @@ import { NumberMap } from '../../base/collections/number-map.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
+import { isOwnerOf } from './job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from './job-parts.ts'
-import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts'
+import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
 
@@ -25,6 +27,11 @@ const claimBytesMax = 1 << 20
 export const claimJobsMax = 1000
 /** The longest wait. The worker must then claim again, so that jobs do not go to workers that are gone. */
 const waitMsMax = 60_000
+/**
+ * The longest wait of a claim that names a tube without the right to read it. The client's broker has allowed the tube,
+ * so one of the two brokers has not applied the latest ACLs yet.
+ */
+const deniedWaitMsMax = 1000
 const unreadMs = 1000
 
 interface Claim {
@@ -92,8 +99,9 @@ export class Claims {
 
   take (request: ClaimJobs, out: Outbox): void {
     this.#open.add(request)
-    const { tubes: names, token, waitMs } = request
+    const { token, waitMs } = request
     if (this.#isRepeated(request, out)) return
+    const names = this.#readableTubes(request)
     // A leader that cannot append cannot reserve jobs, and an empty response might be wrong.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
@@ -121,7 +129,8 @@ export class Claims {
       return this.#options.busy.wait(row, () => this.take(request, out))
     }
     for (const tube of tubes) tube.waiting.add(claim)
-    claim.timer = out.timer<ClaimOver>(Math.min(waitMs, waitMsMax), { kind: 'claim-over', token })
+    const longestMs = names.length < request.tubes.length ? deniedWaitMsMax : waitMsMax
+    claim.timer = out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
   }
 
   /**
@@ -166,6 +175,14 @@ export class Claims {
     this.end(token, out)
   }
 
+  /** Ends or abandons a claim, unless it belongs to another principal. */
+  endForClient (message: EndClaim, out: Outbox): void {
+    const claim = this.#byToken.get(message.token)
+    if (claim === undefined || !isOwnerOf(claim.request, message)) return
+    if (message.isAbandoned === true) this.abandon(message.token, out)
+    else this.end(message.token, out)
+  }
+
   /** Called when a job of the tube has become ready, or the tube's pause has ended. */
   markReady (tube: Tube<Claim>, out: Outbox): void {
     if (tube.waiting.size === 0) return
@@ -198,6 +215,16 @@ export class Claims {
     for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
   }
 
+  #readableTubes (request: ClaimJobs): readonly string[] {
+    if (request.caller === undefined) return request.tubes
+    return request.tubes.filter(tube => this.#options.access.shows(request, Operation.Read, tube))
+  }
+
+  #mayRead (request: ClaimJobs | ClaimJob, jobs: ReadonlyArray<Pick<ClaimedJob, 'tube'>>): boolean {
+    return request.caller === undefined ||
+      jobs.every(({ tube }) => this.#options.access.allows(request, 'jobReserve', Operation.Read, tube))
+  }
+
   #isFull (names: readonly string[]): boolean {
     const { reservations, jobLimits: { claimsMax, reservationsMax, tubesMax } } = this.#options
     if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
@@ -209,10 +236,14 @@ export class Claims {
 
   /**
    * Handles a retry. A worker that missed the response retries with the same token, and gets the same jobs with their
-   * full TTR. Returns false if the token is new.
+   * full TTR. A request that has no right to them gets none, and changes nothing. Returns false if the token is new.
    */
   #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
     const open = this.#byToken.get(request.token)
+    if (open !== undefined && !isOwnerOf(open.request, request)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
     if (open !== undefined) {
       this.#open.delete(open.request)
       open.request = request
@@ -229,10 +260,14 @@ export class Claims {
       busy.wait(inFlight.row, retake)
       return true
     }
-    reservations.restart(request.token, deadlineOf)
     const rows = again.map(({ row }) => row)
     const { rows: table } = store()
     const jobs = rows.map(row => describe(row, store()))
+    if (!this.#mayRead(request, jobs)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
+    reservations.restart(request.token, deadlineOf)
     bodies.read(rows, store(), out, read => {
       // Another replica may be the leader by now, and may have given the jobs to another worker.
       confirm(out, () => {
@@ -329,7 +364,7 @@ export class Claims {
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
     // The tubes may have been dropped and recreated meanwhile.
     if (claim.request.kind === 'claim-jobs') {
-      claim.tubes = claim.request.tubes.map(name => this.#options.tubes().get(name))
+      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tubes().get(name))
     }
     for (const tube of claim.tubes) {
       tube.waiting.add(claim)
@@ -342,7 +377,8 @@ export class Claims {
     const { request, jobs } = claim
     if (claim.timer !== undefined) out.cancel(claim.timer)
     this.#forget(claim)
-    if (claim.isAbandoned) reservations.abandon(request.token, 'postponed')
+    // The client may have lost its right while the claim waited.
+    if (claim.isAbandoned || !this.#mayRead(request, jobs)) reservations.abandon(request.token, 'postponed')
     else if (jobs.length > 0) {
       // Restart the TTR of all jobs, because the first reservations may have been committed long before the last ones.
       reservations.restart(request.token, deadlineOf)

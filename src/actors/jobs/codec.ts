@@ -5,7 +5,24 @@
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
-import type { ClaimJobs, FinishJob, JobDone, JobsClaimed, JobsPut, PutJobs } from './messages.ts'
+import type { ClaimJobs, FinishJob, JobCaller, JobDone, JobsClaimed, JobsPut, PutJobs } from './messages.ts'
+
+/** A caller is `principal | host | listener`. It ends its message, and takes no bytes if it is absent. */
+function callerBytes (caller: JobCaller | undefined): number {
+  return caller === undefined ? 0 : textBytes(caller.principal) + textBytes(caller.host) + textBytes(caller.listener)
+}
+
+function putCaller (fields: Fields, { principal, host, listener }: JobCaller): void {
+  fields.putText(principal)
+  fields.putText(host)
+  fields.putText(listener)
+}
+
+const readCaller = (fields: Fields): JobCaller => ({
+  principal: fields.text()!,
+  host: fields.text()!,
+  listener: fields.text()!
+})
 
 /** replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | idempotency key | body */
 const putJobs: MessageCodec<PutJobs> = {
@@ -74,16 +91,16 @@ const jobsPut: MessageCodec<JobsPut> = {
   }
 }
 
-/** replyTo u32 | correlation u32 | limit i32 | token f64 | wait ms f64 | tubes … */
+/** replyTo u32 | correlation u32 | limit i32 | token f64 | wait ms f64 | tubes … | has caller u32 | caller */
 const claimJobs: MessageCodec<ClaimJobs> = {
   kind: 'claim-jobs',
   code: 32,
-  size: ({ tubes }) => {
-    let bytes = 32
+  size: ({ tubes, caller }) => {
+    let bytes = 36 + callerBytes(caller)
     for (const tube of tubes) bytes += textBytes(tube)
     return bytes
   },
-  write: ({ replyTo, correlation, limit, token, waitMs, tubes }, memory, offset) => {
+  write: ({ replyTo, correlation, limit, token, waitMs, tubes, caller }, memory, offset) => {
     const fields = new Fields(memory, offset)
     fields.putInt32(replyTo)
     fields.putInt32(correlation)
@@ -92,6 +109,8 @@ const claimJobs: MessageCodec<ClaimJobs> = {
     fields.putFloat64(waitMs)
     fields.putInt32(tubes.length)
     for (const tube of tubes) fields.putText(tube)
+    fields.putInt32(caller === undefined ? 0 : 1)
+    if (caller !== undefined) putCaller(fields, caller)
   },
   read: (memory, offset) => {
     const fields = new Fields(memory, offset)
@@ -102,7 +121,8 @@ const claimJobs: MessageCodec<ClaimJobs> = {
       limit: fields.int32(),
       token: fields.float64(),
       waitMs: fields.float64(),
-      tubes: fields.list(() => fields.text()!)
+      tubes: fields.list(() => fields.text()!),
+      caller: fields.int32() === 0 ? undefined : readCaller(fields)
     }
   }
 }
@@ -154,13 +174,14 @@ const targets = ['deleted', 'ready', 'buried'] as const
 
 /**
  * 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u16 |
- * 42 postpone u16
+ * 42 postpone u8 | 43 has caller u8 | 44 caller
  */
 const finishJob: MessageCodec<FinishJob> = {
   kind: 'finish-job',
   code: 34,
-  size: () => 44,
-  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone }, { view }, offset) => {
+  size: ({ caller }) => 44 + callerBytes(caller),
+  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone, caller }, memory, offset) => {
+    const { view } = memory
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
     view.setFloat64(offset + 8, id, true)
@@ -168,19 +189,25 @@ const finishJob: MessageCodec<FinishJob> = {
     view.setFloat64(offset + 24, delayMs, true)
     view.setFloat64(offset + 32, priority, true)
     view.setUint16(offset + 40, targets.indexOf(to), true)
-    view.setUint16(offset + 42, postpone === true ? 1 : 0, true)
+    view.setUint8(offset + 42, postpone === true ? 1 : 0)
+    view.setUint8(offset + 43, caller === undefined ? 0 : 1)
+    if (caller !== undefined) putCaller(new Fields(memory, offset + 44), caller)
   },
-  read: ({ view }, offset) => ({
-    kind: 'finish-job',
-    replyTo: view.getUint32(offset, true) as ActorId,
-    correlation: view.getUint32(offset + 4, true),
-    id: view.getFloat64(offset + 8, true),
-    token: view.getFloat64(offset + 16, true),
-    delayMs: view.getFloat64(offset + 24, true),
-    priority: view.getFloat64(offset + 32, true),
-    to: targets[view.getUint16(offset + 40, true)]!,
-    postpone: view.getUint16(offset + 42, true) === 1
-  })
+  read: (memory, offset) => {
+    const { view } = memory
+    return {
+      kind: 'finish-job',
+      replyTo: view.getUint32(offset, true) as ActorId,
+      correlation: view.getUint32(offset + 4, true),
+      id: view.getFloat64(offset + 8, true),
+      token: view.getFloat64(offset + 16, true),
+      delayMs: view.getFloat64(offset + 24, true),
+      priority: view.getFloat64(offset + 32, true),
+      to: targets[view.getUint16(offset + 40, true)]!,
+      postpone: view.getUint8(offset + 42) === 1,
+      caller: view.getUint8(offset + 43) === 0 ? undefined : readCaller(new Fields(memory, offset + 44))
+    }
+  }
 }
 
 /** 0 correlation u32 | 4 error code i32 | 8 result u32 (0: not done, 1: done, 2: done by an earlier request) */

@@ -4,6 +4,7 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
+import type { JobAccess } from './job-access.ts'
 import type { JobBodies } from './job-bodies.ts'
 import type { JobEntries } from './job-entries.ts'
 import type { JobHistories } from './job-histories.ts'
@@ -13,6 +14,7 @@ import type { Reservations } from './reservations.ts'
 export interface JobParts {
   readonly replica: PendingReplica
   readonly busy: BusyRows
+  readonly access: JobAccess
   readonly jobLimits: JobLimits
   readonly store: () => PendingStore
   readonly rows: () => Rows

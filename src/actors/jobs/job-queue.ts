@@ -12,6 +12,7 @@
  * ```
  * Reservation deadlines are kept only in memory. docs/guides/jobs.md explains the rules and the reasons for them.
  */
+import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
 import { featureRange } from '../../base/versions.ts'
@@ -23,6 +24,7 @@ import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
+import { finishOperation, JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
 import { JobEntries } from './job-entries.ts'
@@ -37,6 +39,7 @@ import {
   type ExtendJob,
   type FindJob,
   type FinishJob,
+  type FromClient,
   type JobDone,
   type JobMessage,
   type JobRequest,
@@ -77,6 +80,8 @@ export interface JobSettings {
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
   readonly featureLevel?: () => number
   readonly jobLimits?: JobLimits
+  /** Undefined if security is off. */
+  readonly tubeRights?: TubeRights | undefined
 }
 
 export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits'> {
@@ -92,6 +97,7 @@ interface Kick {
 export class JobQueue {
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
+  readonly #access: JobAccess
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
   readonly #reservations = new Reservations()
@@ -119,6 +125,7 @@ export class JobQueue {
     const { replica, reads, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     this.#replica = replica
     this.#busy = busy
+    this.#access = new JobAccess(options.tubeRights)
     this.#entries = new JobEntries(replica, busy, () => this.#store.rows)
     this.#bodies = new JobBodies(replica, reads)
     this.#reads = new ReadIndexQueue(replica)
@@ -126,6 +133,7 @@ export class JobQueue {
     const parts = {
       replica,
       busy,
+      access: this.#access,
       jobLimits,
       store: () => this.#store,
       rows: () => this.#store.rows,
@@ -231,11 +239,12 @@ export class JobQueue {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
       if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
-      else if (message.isAbandoned === true) this.#claims.abandon(message.token, out)
-      else this.#claims.end(message.token, out)
+      else this.#claims.endForClient(message, out)
       return
     }
-    if (!this.#isReady) return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    if (!this.#isReady || !this.#access.canDecide(message as FromClient)) {
+      return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    }
     if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
     if (this.#open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     this.#open.add(message)
@@ -315,9 +324,17 @@ export class JobQueue {
     else this.#confirm(out, reply)
   }
 
-  #claimOne (request: ClaimJob, out: Outbox): void {
+  /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
+  #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
     const { rows } = this.#store
     const row = rows.find(request.id)
+    if (row === -1 || request.caller === undefined) return row
+    return this.#access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
+  }
+
+  #claimOne (request: ClaimJob, out: Outbox): void {
+    const { rows } = this.#store
+    const row = this.#rowOf(request, 'jobReserve', Operation.Read)
     if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#claimOne(request, out))
     const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
     if (isFree && !this.#replica.canAppend) return this.#fail(request, out)
@@ -328,7 +345,7 @@ export class JobQueue {
   #finish (request: FinishJob, out: Outbox): void {
     const { id, token, to } = request
     const { rows, outcomes } = this.#store
-    const row = rows.find(id)
+    const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
     // This may be the retry of a delete whose response was lost.
     if (row === -1) {
       return this.#repeated(
@@ -360,7 +377,7 @@ export class JobQueue {
   }
 
   #extend (request: ExtendJob, out: Outbox): void {
-    const row = this.#store.rows.find(request.id)
+    const row = this.#rowOf(request, 'jobFinish', Operation.Read)
     if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#extend(request, out))
     const reservation = this.#reservations.of(row)
     if (reservation?.token !== request.token || reservation.abandoned !== undefined) {

@@ -1,4 +1,5 @@
 /** Serves the read-only requests about jobs and tubes. */
+import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { createdMsOf } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
@@ -80,9 +81,10 @@ export class JobViews {
     if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
     this.#expire(now)
     const { tube: name, limit, correlation } = request
-    const found = name === ''
+    const all = name === ''
       ? [...this.#options.tubes().all]
       : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
+    const found = all.filter(tube => this.#options.access.shows(request, Operation.Describe, tube.name))
     const shown = firstByName(found, limit)
     const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
     done(
@@ -98,12 +100,13 @@ export class JobViews {
 
   #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
     const { id, tube, state, limit, withBody, correlation } = request
-    const { store, bodies, histories } = this.#options
+    const { store, bodies, histories, access } = this.#options
     const { rows } = store()
     const row = rows.find(id)
     const found = id === 0
       ? this.#first(tube, state, limit)
-      : row === -1 || rows.state(row) === RowState.pause
+      : row === -1 || rows.state(row) === RowState.pause ||
+          !access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
       ? []
       : [row]
     if (found.length === 0) {

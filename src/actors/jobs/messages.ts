@@ -16,6 +16,18 @@ export const ttrMsMax = 1000 * (2 ** 32 - 1)
 /** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */
 export const idempotencyKeyBytesMax = 255
 
+/** The client on whose behalf a broker asks. */
+export interface JobCaller {
+  readonly principal: string
+  readonly host: string
+  readonly listener: string
+}
+/** A message whose rights the leader checks. The gateway checks those that name a tube. */
+export interface FromClient {
+  /** Absent if the sender's security is off, or if the broker asks for itself. Earlier versions ignore it. */
+  readonly caller?: JobCaller | undefined
+}
+
 export interface NewJob {
   readonly tube: string
   /** A uint32. Lower values go first. */
@@ -46,7 +58,7 @@ export interface JobsPut extends Reply {
  * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an {@link EndClaim},
  * or when `waitMs` has passed.
  */
-export interface ClaimJobs extends Request {
+export interface ClaimJobs extends Request, FromClient {
   readonly kind: 'claim-jobs'
   readonly tubes: readonly string[]
   readonly limit: number
@@ -57,7 +69,7 @@ export interface ClaimJobs extends Request {
 /**
  * Reserves one specific job, unless it is already reserved. The response is {@link JobsClaimed}, which may be empty.
  */
-export interface ClaimJob extends Request {
+export interface ClaimJob extends Request, FromClient {
   readonly kind: 'claim-job'
   readonly id: number
   readonly token: number
@@ -80,7 +92,7 @@ export interface ClaimedJob {
   readonly body: Uint8Array
 }
 /** Ends the wait of the claim with this token. Its response may still contain jobs. */
-export interface EndClaim extends Message {
+export interface EndClaim extends Message, FromClient {
   readonly kind: 'end-claim'
   readonly token: number
   /**
@@ -97,7 +109,7 @@ export interface EndClaim extends Message {
  * | above 0 | reserved with this token |
  * | 0 | not reserved; to make it ready it must be delayed or buried |
  */
-export interface FinishJob extends Request {
+export interface FinishJob extends Request, FromClient {
   readonly kind: 'finish-job'
   readonly id: number
   readonly token: number
@@ -110,7 +122,7 @@ export interface FinishJob extends Request {
   readonly postpone?: boolean
 }
 /** Restarts the TTR of a reservation. The response is {@link JobDone}. */
-export interface ExtendJob extends Request {
+export interface ExtendJob extends Request, FromClient {
   readonly kind: 'extend-job'
   readonly id: number
   readonly token: number
@@ -157,7 +169,7 @@ export interface JobsKicked extends Reply {
  * Finds a job by its id, or lists a tube's jobs in one state, starting with the next to leave that state. The response
  * is {@link JobFound}.
  */
-export interface FindJob extends Request {
+export interface FindJob extends Request, FromClient {
   readonly kind: 'find-job'
   /** The job's id, or 0 to search by tube and state. */
   readonly id: number
@@ -208,7 +220,7 @@ export interface PauseTube extends Request {
 }
 
 /** Lists one tube, or up to `limit` tubes if `tube` is ''. The response is {@link TubesListed}. */
-export interface ListTubes extends Request {
+export interface ListTubes extends Request, FromClient {
   readonly kind: 'list-tubes'
   readonly tube: string
   readonly limit: number

@@ -23,6 +23,7 @@ import type {
   ExtendJob,
   FindJob,
   FinishJob,
+  JobCaller,
   JobDone,
   JobFound,
   JobMessage,
@@ -59,6 +60,9 @@ const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
 const isIdempotencyKey: Guard<string> = (value): value is string =>
   typeof value === 'string' && Buffer.byteLength(value) <= idempotencyKeyBytesMax
+
+const isText: Guard<string> = value => typeof value === 'string'
+const caller = optional(objectOf<JobCaller>({ principal: isText, host: isText, listener: isText }))
 
 const newJob: Guard<NewJob> = objectOf<NewJob>({
   tube: isTube,
@@ -114,27 +118,28 @@ const tubeUse: Guard<readonly [string, number, number]> = (value): value is read
 const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKind>> = {
   'put-jobs': kind<PutJobs>({ jobs: listOf(newJob, listMax) }, 'jobs-put'),
   'claim-jobs': kind<ClaimJobs>(
-    { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount },
+    { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount, caller },
     'jobs-claimed'
   ),
-  'claim-job': kind<ClaimJob>({ id: isCount, token: isId }, 'jobs-claimed'),
+  'claim-job': kind<ClaimJob>({ id: isCount, token: isId, caller }, 'jobs-claimed'),
   'finish-job': kind<FinishJob>({
     id: isCount,
     token: isCount,
     to: oneOf('deleted', 'ready', 'buried'),
     delayMs: isAmount,
     priority: integerOf(-1, 2 ** 32 - 1),
-    postpone: mayFlag
+    postpone: mayFlag,
+    caller
   }, 'job-done'),
-  'extend-job': kind<ExtendJob>({ id: isCount, token: isCount }, 'job-done'),
+  'extend-job': kind<ExtendJob>({ id: isCount, token: isCount, caller }, 'job-done'),
   'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
   'find-job': kind<FindJob>(
-    { id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean },
+    { id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean, caller },
     'job-found'
   ),
   'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount }, 'job-done'),
-  'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount }, 'tubes-listed'),
-  'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag }),
+  'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount, caller }, 'tubes-listed'),
+  'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag, caller }),
   'abandon-jobs': kind<AbandonJobs>({ tokens: listOf(isId, listMax), postpone: mayFlag }, 'job-done'),
   'use-tubes': kind<UseTubes>({ from: integerOf<ActorId>(0), tubes: listOf(tubeUse, listMax) }),
 

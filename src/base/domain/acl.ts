@@ -46,6 +46,12 @@ export const clusterResource = 'kafka-cluster'
 export const wildcard = '*'
 export const anyPrincipal = 'User:*'
 
+/**
+ * Returns the name of the `Topic` resource that stands for a tube, because Kafka's clients cannot name other types. No
+ * topic's name has a colon, so no prefix of one covers a tube.
+ */
+export const tubeResource = (tube: string): string => `:tube:${tube}`
+
 export interface Acl {
   readonly resourceType: number
   readonly resourceName: string

@@ -12,6 +12,8 @@ const responded = { correlation: 0xfffffffe, errorCode: -1 }
 const sizes = [0, 1, 3000]
 const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
+const callers = [undefined, { principal: 'User:Zoë', host: '::1', listener: 'default' }]
+
 const messages: readonly Hot[] = [
   { kind: 'put-jobs', ...requested, jobs: [] },
   {
@@ -26,14 +28,15 @@ const messages: readonly Hot[] = [
   },
   { kind: 'jobs-put', ...responded, ids: [], known: [] },
   { kind: 'jobs-put', ...responded, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
-  {
-    kind: 'claim-jobs',
+  ...callers.map(caller => ({
+    kind: 'claim-jobs' as const,
     ...requested,
     tubes: ['default', 'x'.repeat(200)],
     limit: 1000,
     token: Number.MAX_SAFE_INTEGER,
-    waitMs: 2 ** 40
-  },
+    waitMs: 2 ** 40,
+    caller
+  })),
   { kind: 'jobs-claimed', ...responded, jobs: [] },
   {
     kind: 'jobs-claimed',
@@ -46,7 +49,7 @@ const messages: readonly Hot[] = [
       body: new Uint8Array(size).fill(9)
     }))
   },
-  ...(['deleted', 'ready', 'buried'] as const).map(to => ({
+  ...(['deleted', 'ready', 'buried'] as const).flatMap(to => callers.map(caller => ({
     kind: 'finish-job' as const,
     ...requested,
     id: Number.MAX_SAFE_INTEGER,
@@ -54,8 +57,9 @@ const messages: readonly Hot[] = [
     delayMs: 2 ** 42,
     priority: -1,
     to,
-    postpone: to === 'ready'
-  })),
+    postpone: to === 'ready',
+    caller
+  }))),
   { kind: 'job-done', ...responded, isDone: true, isRepeated: false },
   { kind: 'job-done', ...responded, isDone: true, isRepeated: true },
   { kind: 'job-done', ...responded, isDone: false, isRepeated: false }
