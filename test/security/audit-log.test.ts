@@ -1,0 +1,122 @@
+import { existsSync, readFileSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { systemClock } from '../../src/base/clock.ts'
+import { brokerConfig } from '../../src/base/config/config.ts'
+import { loggerOptions } from '../../src/base/logging/logger.ts'
+import { createMetrics, MetricRow, metrics } from '../../src/base/metrics/metrics.ts'
+import type { ReactorInit } from '../../src/broker/actor-specs.ts'
+import { openAudit } from '../../src/broker/open-audit.ts'
+import type { ThreadIndex } from '../../src/base/domain/ids.ts'
+import { findingsMax, sumFindings } from '../../src/security/audit-findings.ts'
+import { AuditLog, distinctMax } from '../../src/security/audit-log.ts'
+
+const alice = { principal: 'User:alice', host: '10.0.0.1', listener: 'default' }
+const denial = { api: 'fetch', operation: 'Read', resource: 'Topic:orders', isEnforced: true }
+const change = { api: 'deleteTopics', resource: 'Topic:orders' }
+
+function inMemory () {
+  const seen = { texts: [] as string[], lost: 0, wallMs: 0 }
+  const write = (line: string): number => seen.texts.push(line)
+  const audit = new AuditLog({
+    source: { node: 'b1' },
+    wallMs: () => seen.wallMs,
+    writeChange: write,
+    writeOther: write,
+    countLost: count => seen.lost += count
+  })
+  return { audit, seen, lines: () => seen.texts.splice(0).map(text => JSON.parse(text)) }
+}
+
+function onDisk (logDir: string) {
+  const config = brokerConfig({ logDir })
+  const init = { config, logger: loggerOptions(config), metrics: createMetrics(2) } as ReactorInit
+  const opened = openAudit({ init, thread: 0 as ThreadIndex }, { clock: systemClock, every: () => () => {} })
+  return { ...opened, lost: () => new MetricRow(init.metrics, 1).at(metrics.auditLost) }
+}
+
+t.test('the first event is written at once, and its repeats as one line', async t => {
+  const { audit, lines } = inMemory()
+  for (let i = 0; i < 5; i++) audit.denial(alice, { ...denial, acl: 'Deny' })
+  const { isEnforced: _, ...denied } = denial
+  const line = { time: '1970-01-01T00:00:00.000Z', node: 'b1', event: 'access', outcome: 'denied', ...alice, ...denied }
+  t.strictSame(lines(), [{ ...line, acl: 'Deny' }])
+  audit.endPeriod()
+  t.strictSame(lines(), [{ ...line, acl: 'Deny', count: 4 }])
+  audit.denial(alice, denial)
+  audit.endPeriod()
+  t.strictSame(lines(), [line])
+})
+
+t.test('a flood of failed logins displaces nothing else, and its losses are counted', async t => {
+  const { audit, seen, lines } = inMemory()
+  for (let i = 0; i < distinctMax + 7; i++) {
+    audit.login({ ...alice, principal: `User:${i}` }, { mechanism: 'PLAIN', failure: 'no such user' })
+  }
+  t.equal(lines().length, distinctMax)
+  audit.login(alice, { mechanism: 'PLAIN' })
+  audit.denial(alice, denial)
+  audit.change(alice, change)
+  audit.change(alice, change)
+  audit.endPeriod()
+  t.same(lines().map(({ event, outcome, count }) => `${event} ${outcome ?? count}`), [
+    'login accepted',
+    'access denied',
+    'change done',
+    'change done',
+    'lost 7'
+  ])
+  t.equal(seen.lost, 7)
+})
+
+t.test("a client's text stays one short line without control characters", async t => {
+  const { audit, seen } = inMemory()
+  const principal = `User:\n{"event":"change"}\u009b\u2028${'x'.repeat(30_000)}`
+  audit.login({ ...alice, principal }, { mechanism: principal, failure: principal })
+  t.match(seen.texts, [/^[ -~…]{100,2000}\n$/])
+  t.equal(JSON.parse(seen.texts[0]!).event, 'login')
+})
+
+t.test('findings are bounded, keep open connections, and add up over threads', async t => {
+  const [one, two] = [inMemory(), inMemory()]
+  const client = { kind: 'anonymous-client', host: 'old', listener: 'default' } as const
+  one.audit.insecure(client)
+  const close = two.audit.insecure(client)
+  close()
+  close()
+  one.audit.denial(alice, { ...denial, isEnforced: false })
+  one.audit.denial(alice, { ...denial, resource: 'Topic:enforced' })
+  for (let i = 1; i <= findingsMax + 2; i++) {
+    one.seen.wallMs = i
+    one.audit.insecure({ ...client, host: `host ${i}` })()
+  }
+  const ofThreads = [one.audit.findings(), two.audit.findings()]
+  t.equal(ofThreads[0]!.findings.length, findingsMax + 1)
+  t.match(ofThreads[0]!.findings.at(-1), { kind: 'would-deny', ...alice, resource: 'Topic:orders', count: 1 })
+  const { findings, omitted } = sumFindings(ofThreads, 2)
+  t.match(findings, [{ host: 'old', open: 1, count: 2 }, { host: `host ${findingsMax + 2}`, open: 0, count: 1 }])
+  t.equal(omitted, 3 + findingsMax - 1)
+})
+
+t.test('changes reach the file although other events have filled their buffer', async t => {
+  const folder = t.testdir()
+  const { audit, close, lost } = onDisk(folder)
+  const long = '€'.repeat(500)
+  for (let i = 0; i < distinctMax; i++) audit.denial({ ...alice, principal: long }, { ...denial, resource: i + long })
+  for (let i = 0; i < 10_000; i++) audit.change(alice, change)
+  await close()
+  const lines = readFileSync(join(folder, 'audit.log'), 'utf8').trim().split('\n').map(line => JSON.parse(line))
+  const count = (wanted: string): number => lines.filter(({ event }) => event === wanted).length
+  t.ok(lost() > 0)
+  t.same([count('change'), count('access'), count('lost')], [10_000, distinctMax - lost(), 1])
+})
+
+t.test('a full disk loses lines and counts them', { skip: !existsSync('/dev/full') }, async t => {
+  const folder = t.testdir()
+  symlinkSync('/dev/full', join(folder, 'audit.log'))
+  const { audit, close, lost } = onDisk(folder)
+  audit.change(alice, change)
+  audit.denial(alice, denial)
+  await close()
+  t.equal(lost(), 2)
+})
