@@ -8,6 +8,20 @@ import type { ScramVerifier } from '../sasl/scram-keys.ts'
 import { entityKey, type Quota } from './quota.ts'
 import type { CredentialRemoved, CredentialSet, SecurityRecord } from './records.ts'
 
+export const securityLimits = {
+  users: 10_000,
+  acls: 50_000,
+  quotas: 10_000,
+  /** For all tables together. A snapshot of the metadata, with its topics, must fit into a link's frame of 32 MiB. */
+  bytes: 16 << 20,
+  /** For one request, whose records form one batch of the log. Kafka has the same limit on the number. */
+  requestEntries: 10_000,
+  requestBytes: 4 << 20
+} as const
+
+/** The most characters of a name in an ACL or a quota. */
+export const nameLengthMax = 1024
+
 export interface User {
   readonly name: string
   /**

@@ -2,9 +2,11 @@
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
+import type { Acl, AclFilter } from '../../base/domain/acl.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
-import type { SecurityRecord } from '../../security/records.ts'
+import type { QuotaEntity, QuotaValues } from '../../security/quota.ts'
+import type { CredentialRemoved, CredentialSet, SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
 
 /** The outcome of a request. */
@@ -164,6 +166,39 @@ export interface ConfigsAltered extends Reply {
   readonly kind: 'configs-altered'
   /** The results of the topics and then of the brokers, in the order of the request. */
   readonly results: readonly NamedResult[]
+}
+
+/** One validated change to users, ACLs or quotas. A request has at most one for each user or quota entity. */
+export type SecurityEdit =
+  { readonly kind: 'create-acl', readonly acl: Acl } |
+  { readonly kind: 'delete-acls', readonly filter: AclFilter } |
+  { readonly kind: 'set-credential' } & Omit<CredentialSet, 'kind' | 'author'> |
+  { readonly kind: 'remove-credential' } & Omit<CredentialRemoved, 'kind' | 'author'> |
+  {
+    readonly kind: 'alter-quota'
+    readonly entity: QuotaEntity
+    readonly set: QuotaValues
+    readonly remove: readonly string[]
+  }
+
+/** Since feature level 10. The reply is {@link SecurityAltered}, sent once the changes are durable. */
+export interface AlterSecurity extends Request {
+  readonly kind: 'alter-security'
+  /** The principal of the client. */
+  readonly author: string
+  readonly edits: readonly SecurityEdit[]
+  readonly validateOnly: boolean
+}
+
+export interface SecurityResult extends Outcome {
+  /** The ACLs that the filter of `delete-acls` has matched. */
+  readonly acls?: readonly Acl[]
+}
+
+export interface SecurityAltered extends Reply, Outcome {
+  readonly kind: 'security-altered'
+  /** The result for each edit. Empty if the whole request failed. */
+  readonly results: readonly SecurityResult[]
 }
 
 /** The result for one partition of a request. */
@@ -581,6 +616,7 @@ export type ControllerRequest =
   DeleteTopics |
   CreatePartitions |
   AlterConfigs |
+  AlterSecurity |
   AlterReassignments |
   ListReassignments |
   ElectLeaders |
@@ -601,6 +637,7 @@ export type ControllerReply =
   TopicsDeleted |
   PartitionsCreated |
   ConfigsAltered |
+  SecurityAltered |
   ReassignmentsAltered |
   ReassignmentsListed |
   ElectionsHeld |

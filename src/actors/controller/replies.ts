@@ -70,6 +70,8 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
         results: [...request.topics.map(({ topic }) => topic), ...(request.brokers ?? []).map(({ broker }) => broker)]
           .map(name => ({ name, ...problem }))
       }
+    case 'alter-security':
+      return { kind: 'security-altered', ...problem, results: [] }
     case 'alter-reassignments':
       return { kind: 'reassignments-altered', ...problem, results: [] }
     case 'list-reassignments':

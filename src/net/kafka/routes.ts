@@ -8,6 +8,7 @@ import type { Exchange } from './session.ts'
 import type { RequestContext } from './request-context.ts'
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
+import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/client-quotas.ts'
 import {
   handleClusterStatus,
   handleDescribeCluster,
@@ -60,6 +61,7 @@ import {
   handleInitProducerId
 } from './requests/transactions.ts'
 import { handleTxnOffsetCommit } from './requests/txn-offset-commit.ts'
+import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/users.ts'
 import { handleWriteTxnMarkers } from './requests/write-txn-markers.ts'
 
 export type Handler<Name extends ApiName> = (
@@ -92,6 +94,10 @@ export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
   describeAcls: handleDescribeAcls,
   createAcls: handleCreateAcls,
   deleteAcls: handleDeleteAcls,
+  describeUserScramCredentials: handleDescribeUserScramCredentials,
+  alterUserScramCredentials: handleAlterUserScramCredentials,
+  describeClientQuotas: handleDescribeClientQuotas,
+  alterClientQuotas: handleAlterClientQuotas,
   alterPartitionReassignments: handleAlterPartitionReassignments,
   listPartitionReassignments: handleListPartitionReassignments,
   electLeaders: handleElectLeaders,

@@ -38,6 +38,7 @@ import { ProducerIds } from './producer-ids.ts'
 import { decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
+import { decideSecurity } from './security-decisions.ts'
 import { Sessions } from './sessions.ts'
 import { UnreachableLeaders } from './unreachable-leaders.ts'
 import {
@@ -209,6 +210,10 @@ export class Active {
         const decisions = [decideAlterConfigs(request.topics, state), decideBrokerConfigs(request.brokers ?? [], state)]
         const results = decisions.flatMap(({ results }) => results)
         return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
+      }
+      case 'alter-security': {
+        const { records, ...decided } = decideSecurity(request, state)
+        return [records, { kind: 'security-altered', ...decided }]
       }
       case 'alter-reassignments': {
         const { records, results } = decideReassignments(request, state)
