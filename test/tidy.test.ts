@@ -111,7 +111,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/config/home-path.ts',
     'src/cli/'
   ],
-  'node:fs/promises': ['src/disk/disk.ts', 'src/base/logging/log-file.ts'],
+  'node:fs/promises': ['src/disk/disk.ts', 'src/disk/private-folder.ts', 'src/base/logging/log-file.ts'],
   ioredis: ['src/jobs/redis-connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql-connection.ts'],

@@ -59,3 +59,8 @@ export function isHost (text: string): boolean {
 export function isWildcard (host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
+
+/** Whether only programs on this machine can connect to the host. */
+export function isLoopback (host: string): boolean {
+  return /^(127(\.\d+){3}|::1|localhost)$/i.test(host)
+}

@@ -15,6 +15,8 @@ type Text = string & {}
 export type BrokerOptions = { readonly [Name in keyof BrokerConfig]?: BrokerConfig[Name] | Text | undefined } & {
   /** Short for `bindPort`. */
   readonly port?: number | undefined
+  /** Confirms that a broker whose data folder was used with `securityMode: 'on'` now starts with a lower mode. */
+  readonly lowerSecurity?: boolean | undefined
   /**
    * `'manual'`: the broker's date stands still until `broker.clock.advance` moves it. Only with `dataDir: 'memory'`.
    */

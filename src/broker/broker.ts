@@ -35,6 +35,7 @@ import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
+import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
@@ -111,7 +112,7 @@ export interface Broker {
 
 /** Starts a broker in this process: see `index.ts`. */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
-  const { port: portOption, clock: clockOption, ...settings } = options
+  const { port: portOption, clock: clockOption, lowerSecurity, ...settings } = options
   const config = brokerConfig({
     // An in-memory broker runs inside a test or another program, and must not clutter its output.
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
@@ -149,6 +150,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const place = findPlace(config, {
     threads,
     mayMissJobs,
+    lowerSecurity: lowerSecurity === true,
     heldPorts,
     logger: log.logger,
     signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
@@ -261,20 +263,34 @@ interface Place {
 }
 
 /** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
-async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPorts, logger, signal, onProgress }: {
-  threads: number
-  mayMissJobs: boolean
-  heldPorts: DisposableStack
-  logger: Logger
-  signal: AbortSignal
-  onProgress: ((text: string) => void) | undefined
-}): Promise<Place> {
-  const directory = config.dataDir === 'memory' ? undefined : await openDirectory(config)
+async function findPlace (
+  config: BrokerConfig,
+  { threads, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
+    threads: number
+    mayMissJobs: boolean
+    lowerSecurity: boolean
+    heldPorts: DisposableStack
+    logger: Logger
+    signal: AbortSignal
+    onProgress: ((text: string) => void) | undefined
+  }
+): Promise<Place> {
+  const directory = config.dataDir === 'memory'
+    ? undefined
+    : await (await import('./open-directory.ts')).openDirectory({
+      config,
+      lowerSecurity,
+      poolSize: poolSize(),
+      threads,
+      logger
+    })
   try {
     const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, logger })
     const { host, port } = advertisedAddresses(listeners[0]!)
     // This is logged only now, so that a failure of the steps above prints a single error line.
     logger.info(startFields(version, config, listeners[0]!.port), 'RingMQ starts')
+    const exposure = exposureWarning(config)
+    if (exposure !== undefined) logger.warn({}, exposure)
     const membership = await findMembership({
       config,
       directory,
@@ -344,15 +360,6 @@ async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime
     import('./reactor-ports.ts')
   ])
   return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, edge })
-}
-
-async function openDirectory (config: BrokerConfig): Promise<DataDirectory> {
-  const [{ DataDirectory }, { diskQuotas, RealDisk }] = await Promise.all([
-    import('../disk/data-directory.ts'),
-    import('../disk/disk.ts')
-  ])
-  const disk = new RealDisk(diskQuotas(poolSize(), threadsOf(config)))
-  return await DataDirectory.open({ path: config.dataDir, disk, random: cryptoRandom, lock: true })
 }
 
 function threadsOf ({ threads }: BrokerConfig): number {

@@ -25,10 +25,14 @@ if (process.platform === 'linux') {
 let cleaning: Cleaning | undefined
 
 export async function map (
-  { limits, request }: { readonly limits: CleaningLimits, readonly request: MapRequest }
+  { limits, request, isPrivate }: {
+    readonly limits: CleaningLimits
+    readonly request: MapRequest
+    readonly isPrivate: boolean
+  }
 ): Promise<Mapped | Interrupted> {
   cleaning = new Cleaning(limits, {
-    disk: new RealDisk(),
+    disk: new RealDisk(undefined, undefined, { isPrivate }),
     clock: systemClock,
     sleep: async delayMs => delayMs >= 1 ? await setTimeout(delayMs) : undefined
   })

@@ -17,6 +17,8 @@ const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
   readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep'>
   readonly slots: SharedSlots
+  /** Whether only their owner may read the files that another thread writes for a round. */
+  readonly isPrivate?: boolean
 }
 
 interface Waiting {
@@ -91,7 +93,7 @@ export class CleanerQueue {
       return await (await this.#pool).run(url, step, data)
     }
     return {
-      map: request => run('map', { limits, request }),
+      map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),
       copy: inputs => run('copy', inputs),
       end: () => run('end')
     }

@@ -1,13 +1,17 @@
 /** Opens a listener's port, and handles the case that another program took the port after the broker reserved it. */
+import type { ListenerConfig } from '../base/config/listeners.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { formatAddress } from '../base/address.ts'
+import type { ProxiedConnections } from '../net/proxied-connections.ts'
+import { RateLimitedLogger } from '../net/rate-limited-logger.ts'
 import { Unstartable } from '../runtime/cell.ts'
 import type { ReactorSpec } from './actor-specs.ts'
 import { jobsPortTaken } from './log-lines/start.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
 export interface ListenerParts {
-  readonly ports: Pick<ReactorPorts, 'listen'>
+  readonly config: ListenerConfig
+  readonly ports: Pick<ReactorPorts, 'listen' | 'clock'>
   readonly logger: Logger
   readonly accept: (handle: unknown, remote: string) => void
   /** Whether the broker is starting, so that no client relies on the port yet. */
@@ -20,16 +24,24 @@ export interface ListenerParts {
  */
 export async function openListener (
   { host, port, reusePort, optional, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
-  { ports, logger, accept, isStart }: ListenerParts
+  parts: ListenerParts
 ): Promise<{ close(): void } | undefined> {
+  const { config, ports, logger, accept, isStart } = parts
+  const proxied = config.proxies.length === 0 ? undefined : await behindProxies(parts)
   try {
-    return await ports.listen({
+    const listener = await ports.listen({
       host,
       port,
       reusePort,
-      accept,
+      accept: proxied === undefined ? accept : (handle, remote) => proxied.accept(handle, remote),
       onError: error => logger.warn({ reason: error.message }, "cannot accept a client's connection")
     })
+    return {
+      close: () => {
+        listener.close()
+        proxied?.close()
+      }
+    }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     if (optional === true) {
@@ -45,4 +57,20 @@ export async function openListener (
     }
     throw error
   }
+}
+
+async function behindProxies ({ config, ports, logger, accept }: ListenerParts): Promise<ProxiedConnections> {
+  const { ProxiedConnections } = await import('../net/proxied-connections.ts')
+  const warnings = new RateLimitedLogger(logger)
+  return new ProxiedConnections({
+    proxies: config.proxies,
+    accept,
+    onRejected: (remote, reason) =>
+      warnings.warn(
+        reason,
+        ports.clock.monotonicMs(),
+        { remote, listener: config.name },
+        `connection from an address in proxies closed: ${reason}`
+      )
+  })
 }

@@ -71,7 +71,7 @@ export function nodePorts (
     random: cryptoRandom,
     disk: config.dataDir === 'memory'
       ? new MemoryDisk(clock)
-      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors),
+      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors, { isPrivate: config.securityMode !== 'off' }),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
     log,

@@ -188,6 +188,7 @@ class Reactor {
     this.#cleaners = new CleanerQueue({
       ports,
       slots: new SharedSlots(init.cleanerSlots, thread),
+      isPrivate: config.securityMode !== 'off',
       memoryBytes: config.logCleanerMemoryBytes,
       bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
     })
@@ -388,7 +389,7 @@ class Reactor {
     const accept = config.protocol === 'jobs'
       ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote, config)
       : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
-    const listener = await openListener(spec, { ports: this.#ports, logger: this.#logger, accept, isStart })
+    const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
     if (config.protocol === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
     this.#listeners.push(listener)

@@ -48,6 +48,7 @@ export function buildProgram (): Command {
     )
 
   addBrokerFlags(program.command('broker').description('start a broker'))
+    .option('--lower-security', 'let a broker that has run with --security on start with a lower mode')
     .addHelpText(
       'after',
       examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +

@@ -7,6 +7,7 @@
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/reserve      space that is released when the disk is full
+ * data_dir/meta/secured      present once the broker has run with security on
  * data_dir/topics/<topic id>-<partition>/
  * ```
  */

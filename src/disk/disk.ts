@@ -91,6 +91,9 @@ export function isMissing (error: unknown): boolean {
   return errorCode(error) === 'ENOENT'
 }
 
+const usualModes = { file: 0o644, folder: 0o777 }
+export const privateModes = { file: 0o600, folder: 0o700 }
+
 /** The attempts to open a file while no descriptor is free. Together they last two seconds. */
 const descriptorAttemptsMax = 100
 const descriptorRetryMs = 20
@@ -364,8 +367,15 @@ class RealFile implements DiskFile, IoJob {
 export class RealDisk implements Disk {
   readonly #quotas: Quotas
   readonly #descriptors: Descriptors
+  readonly #modes: typeof privateModes
 
-  constructor (quotas: DiskQuotas = diskQuotas(4, 1), descriptors = new Descriptors(Infinity)) {
+  /** `isPrivate`: only the owner may use new files and folders. */
+  constructor (
+    quotas: DiskQuotas = diskQuotas(4, 1),
+    descriptors = new Descriptors(Infinity),
+    { isPrivate = false } = {}
+  ) {
+    this.#modes = isPrivate ? privateModes : usualModes
     this.#descriptors = descriptors
     this.#quotas = {
       syncs: new IoQuota(quotas.syncsMax),
@@ -396,7 +406,7 @@ export class RealDisk implements Disk {
 
   async #makeOneFolder (path: string): Promise<void> {
     try {
-      await this.#rest<void>(done => fs.mkdir(path, error => done(error, undefined)))
+      await this.#rest<void>(done => fs.mkdir(path, this.#modes.folder, error => done(error, undefined)))
     } catch (error) {
       if (errorCode(error) !== 'EEXIST' || !(await this.#rest<fs.Stats>(done => fs.stat(path, done))).isDirectory()) {
         throw error
@@ -460,7 +470,7 @@ export class RealDisk implements Disk {
   async #open (path: string, flags: number): Promise<number> {
     for (let attempt = 1;; attempt++) {
       try {
-        return await this.#rest<number>(done => fs.open(path, flags, 0o644, done))
+        return await this.#rest<number>(done => fs.open(path, flags, this.#modes.file, done))
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === descriptorAttemptsMax) throw error
       }

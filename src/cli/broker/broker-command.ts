@@ -89,13 +89,16 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     )
     process.exit(exitCode.folderLost)
   }
-  const broker = await startBroker(config, {
-    mayMissJobs: !given.has('jobsPort'),
-    onStuck,
-    onFolderLost,
-    onStopProgress: () => late?.refresh(),
-    ...logsToFile ? { onStartNews } : {}
-  }).catch((error: NodeJS.ErrnoException) => {
+  const broker = await startBroker(
+    { ...config, lowerSecurity: flags.lowerSecurity === true },
+    {
+      mayMissJobs: !given.has('jobsPort'),
+      onStuck,
+      onFolderLost,
+      onStopProgress: () => late?.refresh(),
+      ...logsToFile ? { onStartNews } : {}
+    }
+  ).catch((error: NodeJS.ErrnoException) => {
     throw startFailure(error, config)
   })
   // Install the handlers before printing the banner, because a script may send a signal as soon as it reads "ready".

@@ -1,0 +1,40 @@
+/** Takes the permissions of other users away from a data folder that was written while security was off. */
+import { chmod, readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { privateModes } from './disk.ts'
+
+/** What a data folder holds if it serves no other purpose. */
+const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
+
+/**
+ * Gives folders mode 0700 and files 0600. The data folder itself is changed only if it holds nothing else, because it
+ * may be a home folder, or contain log files that other users read.
+ *
+ * @returns the first failure, such as a file of another owner. The other files have still been changed.
+ */
+export async function makePrivate (dataDir: string): Promise<Error | undefined> {
+  const meta = join(dataDir, 'meta')
+  let failure: Error | undefined
+  const attempt = async (work: Promise<void>): Promise<void> =>
+    await work.catch((error: Error) => {
+      failure ??= error
+    })
+  const restrict = async (folder: string): Promise<void> => {
+    for (const entry of await readdir(folder, { withFileTypes: true })) {
+      const path = join(folder, entry.name)
+      if (entry.isDirectory()) await attempt(restrict(path))
+      else if (entry.isFile()) await attempt(chmod(path, privateModes.file))
+    }
+    await chmod(folder, privateModes.folder)
+  }
+  // `meta` is changed last, so its mode shows that an earlier start has finished this work.
+  if (((await stat(meta)).mode & 0o077) !== 0) {
+    await attempt(restrict(join(dataDir, 'topics')))
+    await attempt(restrict(meta))
+  }
+  // The root of a mounted volume often belongs to another user. That does no harm, as the folders in it are private.
+  if ((await readdir(dataDir)).every(name => ownNames.has(name))) {
+    await chmod(dataDir, privateModes.folder).catch(() => {})
+  }
+  return failure
+}
