@@ -6,6 +6,14 @@ import { nodeProblem } from '../base/node-version.ts'
 export { RingMQError } from './errors/error.ts'
 export { RingMQ } from './ringmq.ts'
 export type { RingMQOptions } from './cluster/cluster-options.ts'
+export type {
+  Credential,
+  PasswordLogin,
+  SaslOptions,
+  SecurityOptions,
+  TlsOptions,
+  TokenLogin
+} from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/consumer-loop.ts'

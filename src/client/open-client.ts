@@ -1,5 +1,4 @@
 /** Wires up a client's components, which all share one connection pool and one metadata cache. */
-import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import { Admission } from './admission.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
@@ -20,6 +19,7 @@ import { TopicReading, type TopicReadingOptions } from './reader/topic-reading.t
 import { TableFollower, type TableFollowerOptions } from './table/table-follower.ts'
 import { TopicRouter } from './cluster/topic-router.ts'
 import { TransactionParts } from './half/transaction-parts.ts'
+import { generateTransactionalId } from './transactions/transactional-id.ts'
 import { TransactionalWork } from './transactions/transactional-work.ts'
 import { TransactionRunner } from './transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from './transactions/transaction-session.ts'
@@ -67,7 +67,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
     runTransactions: (options, settings = producerSettings()) =>
       new TransactionRunner(router, admission, options, settings),
     produce: settings => {
-      const { transactionalId = `producer-${uuidHex(cryptoRandom)}`, transactionMs } = settings
+      const { transactionalId = generateTransactionalId(cluster.username ?? 'producer'), transactionMs } = settings
       return {
         writer: new ProducerWriter(router, admission, settings, false, handlers.draining),
         transactions: new TransactionRunner(router, admission, { transactionalId, transactionMs }, settings),

@@ -2,11 +2,12 @@
 import { type HostPort, parseAddress } from '../../base/address.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { portedOptions, portedToClient } from '../ported-options.ts'
+import { securityOf, type SecurityOptions } from '../security/security-options.ts'
 
 /** Options of `new RingMQ()`. */
-export interface RingMQOptions {
+export interface RingMQOptions extends SecurityOptions {
   /**
    * The bootstrap brokers as `HOST:PORT`, in a list or separated by commas. The client discovers the other brokers by
    * itself. The default port is 9092.
@@ -27,12 +28,14 @@ const defaultTimeoutMs = 30_000
 const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const clientIdBytesMax = 255
-const optionNames = ['brokers', 'timeoutMs', 'clientId'] as const satisfies ReadonlyArray<keyof RingMQOptions>
+const optionNames = ['brokers', 'timeoutMs', 'clientId', 'tls', 'sasl'] as const satisfies ReadonlyArray<keyof RingMQOptions>
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function clusterAt (given: RingMQOptions): ClusterOptions {
   requireObject('options', given, "{ brokers: '127.0.0.1:9092' }")
   const options = portedOptions(given, portedToClient)
+  // Other Kafka clients call the option `ssl`, for which the nearest name would be `sasl`.
+  if ('ssl' in options) throw new RingMQError('INVALID_ARGUMENT', 'there is no option ssl; did you mean tls?')
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId } = options
@@ -53,7 +56,9 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
     brokers: addresses.map(addressOf),
     timeoutMs,
     responseTimeoutMs: Math.min(timeoutMs, responseTimeoutMsMax),
-    clientId
+    clientId,
+    tls: securityOf(options).tls,
+    sasl: options.sasl
   }
 }
 

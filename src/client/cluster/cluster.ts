@@ -10,10 +10,13 @@ import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
-import { Connection, type ConnectionOptions, defaultClientId } from './connection.ts'
+import { Connection, defaultClientId, type TimeLimits } from './connection.ts'
+import { AccessError } from '../errors/access-error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
+import { ClientSecurity } from '../security/client-security.ts'
+import { securityOf, type SecurityOptions } from '../security/security-options.ts'
 
 export interface PartitionInfo {
   /** The number of the partition, from 0. */
@@ -48,7 +51,7 @@ export interface ProducerIdentity {
   readonly epoch: number
 }
 
-export interface ClusterOptions {
+export interface ClusterOptions extends SecurityOptions {
   readonly brokers: readonly HostPort[]
   /** The time limit for a call, including all retries. */
   readonly timeoutMs: number
@@ -71,6 +74,7 @@ export class Cluster {
   readonly responseTimeoutMs: number
   readonly clientId: string
   readonly #bootstrap: readonly HostPort[]
+  readonly #security: ClientSecurity
   #nodes = new Map<number, HostPort>()
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
@@ -78,11 +82,21 @@ export class Cluster {
   #dedicated: Connection[] = []
   readonly #closed = new AbortController()
 
-  constructor (options: ClusterOptions) {
+  /**
+   * @param security  replaces the options `tls` and `sasl`, so that the pools of one client share their keys
+   * @throws RingMQError  INVALID_ARGUMENT
+   */
+  constructor (options: ClusterOptions, security?: ClientSecurity) {
     this.timeoutMs = options.timeoutMs
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
     this.#bootstrap = options.brokers
+    this.#security = security ?? new ClientSecurity(securityOf(options), this.responseTimeoutMs)
+  }
+
+  /** The name with which the client logs in, or undefined if it has no password. */
+  get username (): string | undefined {
+    return this.#security.username
   }
 
   /** Aborted, with a {@link ClosedError}, by {@link close}. */
@@ -102,17 +116,14 @@ export class Cluster {
   apart (responseTimeoutMsMax = Infinity): Cluster {
     const { timeoutMs, clientId } = this
     const brokers = [...this.#bootstrap, ...this.#nodes.values()]
-    return new Cluster({
-      brokers,
-      timeoutMs,
-      clientId,
-      responseTimeoutMs: Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
-    })
+    const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
+    return new Cluster({ brokers, timeoutMs, clientId, responseTimeoutMs }, this.#security)
   }
 
   /**
    * Returns an open connection to any broker, or opens one.
    * @throws ConnectionError  the error of the first broker tried, if no broker is reachable
+   * @throws AccessError  a broker rejected the login, or TLS failed with one broker and no other is reachable
    */
   async any (): Promise<Connection> {
     const open = [...this.#connections.values()].filter(({ isOpen }) => isOpen).map(({ address }) => address)
@@ -126,7 +137,9 @@ export class Cluster {
         return await this.#connect(address)
       } catch (error) {
         if (error instanceof ClosedError) throw error
-        failure ??= error
+        // Each broker has its own certificate, but all have the same users.
+        if (error instanceof AccessError && error.code === 'SASL_AUTHENTICATION_FAILED') throw error
+        if (failure === undefined || error instanceof AccessError) failure = error
       }
     }
     throw failure
@@ -145,7 +158,7 @@ export class Cluster {
   async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs): Promise<Connection> {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#openDedicated(address, { silenceMs: responseTimeoutMs, node: namedAs })
+    return await this.#openDedicated(address, namedAs, responseTimeoutMs)
   }
 
   /**
@@ -161,7 +174,7 @@ export class Cluster {
     node?: number
   ): Promise<ResponseToRead<A>> {
     const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
-    const connection = await this.#openDedicated(address, { silenceMs: this.timeoutMs, node: namedAs })
+    const connection = await this.#openDedicated(address, namedAs, this.timeoutMs)
     try {
       return await connection.request(api, version, request)
     } finally {
@@ -169,11 +182,16 @@ export class Cluster {
     }
   }
 
-  async #openDedicated (address: HostPort, options: ConnectionOptions): Promise<Connection> {
+  async #openDedicated (address: HostPort, node: number | undefined, silenceMs: number): Promise<Connection> {
     this.closed.throwIfAborted()
-    const connection = new Connection(address, { ...options, clientId: this.clientId })
+    const connection = this.#dial(address, node, { silenceMs })
     this.#dedicated = this.#dedicated.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
+  }
+
+  /** Opens every connection of the client, so that none lacks TLS or the login. */
+  #dial (address: HostPort, node: number | undefined, limits: TimeLimits): Connection {
+    return new Connection(address, { ...limits, node, clientId: this.clientId, security: this.#security })
   }
 
   /**
@@ -196,8 +214,8 @@ export class Cluster {
     const name = formatAddress(address)
     let connection = this.#connections.get(name)
     if (connection === undefined || !connection.isOpen) {
-      const { responseTimeoutMs: silenceMs, timeoutMs, clientId } = this
-      connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
+      const { responseTimeoutMs: silenceMs, timeoutMs } = this
+      connection = this.#dial(address, node, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs) })
       // Move the entry to the end of the map, so that `any` tries older connections first. A new connection looks
       // healthy even if its broker is frozen.
       this.#connections.delete(name)

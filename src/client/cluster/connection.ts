@@ -4,16 +4,25 @@
  * Two time limits apply, and one timer watches both. Writes by the client extend neither.
  * - A broker that sends nothing for `silenceMs` while a response is due may be frozen, so the connection is closed.
  * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
+ *
+ * New requests are held back, in order, during the TLS handshake, during a login, and for the throttle time that a
+ * broker reports when the client exceeds a quota (KIP-219). A throttling broker reads nothing, so that time counts
+ * towards neither limit of the requests that are already in flight.
  */
 import { connect, type Socket } from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { lengthBytes, readResponse, writeRequest } from '../../protocol/client-frame.ts'
 import { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { AccessError } from '../errors/access-error.ts'
+import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { startDeadline } from '../deadlines.ts'
+import type { ClientSecurity } from '../security/client-security.ts'
+import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
 
 /** No broker sends a larger response. The first bytes of an HTTP response, read as a length, exceed this limit. */
@@ -23,21 +32,37 @@ const responseElementsMax = 2 ** 24
 const writerBytes = 1024
 /** TCP keep-alive probes keep an idle connection in the tables of firewalls and NATs, and detect a dead peer. */
 const keepAliveMs = 60_000
+/** The longest pause for one throttle time, so that a wrong value cannot block a connection for days. */
+const throttleMsMax = 300_000
+/** The first two bytes of a TLS alert, with which a server that requires TLS responds to anything else. */
+const tlsAlert = 0x1503
 export const defaultClientId = 'ringmq'
 
-export interface ConnectionOptions {
+export interface TimeLimits {
   /** The longest time that the broker may be silent while connecting or while a response is due; 0 means no limit. */
   readonly silenceMs: number
   /** The longest wait for the response to one request; by default only `silenceMs` limits it. */
   readonly timeoutMs?: number | undefined
+}
+
+export interface ConnectionOptions extends TimeLimits {
   /** The broker's node id, if the address came from cluster metadata. */
   readonly node?: number | undefined
   readonly clientId?: string | undefined
+  /** Without it, the connection uses neither TLS nor a login. */
+  readonly security?: ClientSecurity | undefined
+}
+
+/** A request that has not been sent yet. */
+interface Held {
+  readonly send: () => void
+  readonly reject: (error: unknown) => void
+  readonly deadlineMs: number
 }
 
 interface Waiting {
   readonly correlationId: number
-  readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: unknown }
+  readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: object }
   readonly resolve: (response: any) => void
   readonly reject: (error: Error) => void
   /**
@@ -53,10 +78,17 @@ export class Connection {
   readonly #clientId: string
   readonly #silenceMs: number
   readonly #timeoutMs: number
+  readonly #security: ClientSecurity | undefined
+  readonly #session: LoginSession | undefined
   readonly #socket: Socket
   #writer = new Writer(writerBytes)
   /** The requests in flight, oldest first. Callers bound their number by waiting for responses before sending more. */
   readonly #waiting: Waiting[] = []
+  /** The requests that are held back, oldest first. Callers count them as in flight. */
+  readonly #held: Held[] = []
+  #state: 'connecting' | 'logging-in' | 'ready' = 'connecting'
+  #hasResponded = false
+  #throttledUntilMs = 0
   #correlationId = 0
   /** The chunks of a partially received response. */
   #chunks: Buffer[] = []
@@ -72,27 +104,34 @@ export class Connection {
   readonly #opened = Promise.withResolvers<this>()
 
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
-  constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId }: ConnectionOptions) {
+  constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId, security }: ConnectionOptions) {
     this.address = address
     this.#node = node
     this.#clientId = clientId ?? defaultClientId
     this.#silenceMs = silenceMs === 0 ? Infinity : silenceMs
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
-    this.#socket = connect({ host: address.host, port: address.port, noDelay: true })
+    this.#security = security
+    this.#session = security?.session(address, async (api, version, request) =>
+      await new Promise((resolve, reject) => this.#exchange(api, version, request, resolve, reject)))
+    const tlsSocket = security?.connectTls(address)
+    this.#socket = (tlsSocket ?? connect({ host: address.host, port: address.port }))
+      .setNoDelay(true)
       .setKeepAlive(true, keepAliveMs)
-      .on('connect', () => {
-        this.#silentSinceMs = systemClock.monotonicMs()
-        this.#opened.resolve(this)
-        if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: formatAddress(address) })
-      })
+      .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
       .on('data', chunk => this.#onData(chunk as Buffer))
       .on('error', (error: NodeJS.ErrnoException) => this.#break(error.code ?? error.message, error))
       .on('close', () => this.#break('ENDED'))
     this.#checkAt(this.#silentSinceMs + this.#silenceMs)
   }
 
-  /** Resolves when the broker has accepted the connection. @throws ConnectionError */
+  /** Opens another connection to the same broker, with the same security. */
+  redial (limits: TimeLimits): Connection {
+    const options = { ...limits, node: this.#node, clientId: this.#clientId, security: this.#security }
+    return new Connection(this.address, options)
+  }
+
+  /** Resolves when the broker has accepted the connection and the login. @throws ConnectionError, AccessError */
   opened (): Promise<this> {
     return this.#opened.promise
   }
@@ -106,18 +145,9 @@ export class Connection {
    * @throws RangeError  the request cannot be encoded; nothing was sent
    */
   async request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
-    return await new Promise((resolve, reject) => {
-      if (this.#failure !== undefined) return reject(this.#failure)
-      const correlationId = this.#send(api, version, request)
-      const deadlineMs = this.#beginToWait()
-      this.#waiting.push({
-        correlationId,
-        read: reader => readResponse(reader, api, version),
-        resolve,
-        reject,
-        deadlineMs
-      })
-    })
+    return await new Promise((resolve, reject) =>
+      this.#submit(() => this.#exchange(api, version, request, resolve, reject), reject)
+    )
   }
 
   /**
@@ -125,8 +155,7 @@ export class Connection {
    * can then reuse its buffers.
    */
   async tell<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      if (this.#failure !== undefined) return reject(this.#failure)
+    await new Promise<void>((resolve, reject) => this.#submit(() => {
       this.#send(api, version, request, error => {
         this.#unwritten--
         if (this.#waiting.length === 0) this.#silentSinceMs = systemClock.monotonicMs()
@@ -137,15 +166,86 @@ export class Connection {
       })
       this.#beginToWait()
       this.#unwritten++
-    })
+    }, reject))
   }
 
   close (): void {
     this.#fail(new ClosedError())
   }
 
+  async #onConnected (): Promise<void> {
+    this.#silentSinceMs = systemClock.monotonicMs()
+    await this.#logIn()
+    if (this.#failure !== undefined) return
+    this.#opened.resolve(this)
+    if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: formatAddress(this.address) })
+  }
+
+  /** Logs in if the client has credentials, and then sends the requests that were held back. It never rejects. */
+  async #logIn (): Promise<void> {
+    this.#state = 'logging-in'
+    try {
+      if (this.#session !== undefined) await this.#session.logIn()
+    } catch (error) {
+      return this.#fail(error as Error)
+    }
+    this.#state = 'ready'
+    this.#release()
+  }
+
+  #submit (send: () => void, reject: Held['reject']): void {
+    if (this.#failure !== undefined) return reject(this.#failure)
+    this.#held.push({ send, reject, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs })
+    this.#release()
+  }
+
+  /** Sends the held requests if nothing prevents it. Otherwise the end of the login or a timer calls it again. */
+  #release (): void {
+    const [oldest] = this.#held
+    if (oldest === undefined || this.#state !== 'ready') return
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs < this.#throttledUntilMs) {
+      if (nowMs < oldest.deadlineMs) return this.#checkAt(Math.min(this.#throttledUntilMs, oldest.deadlineMs))
+      // All fail together, because a later request must not be sent without those before it.
+      const error = throttledError(this.address, this.#throttledUntilMs - nowMs)
+      for (const { reject } of this.#held.splice(0)) reject(error)
+    } else if (this.#session?.isDue(nowMs) === true) this.#logIn()
+    else {
+      for (const { send, reject } of this.#held.splice(0)) {
+        try {
+          send()
+        } catch (error) {
+          reject(error)
+        }
+      }
+    }
+  }
+
+  #throttle (throttleMs: number): void {
+    const nowMs = systemClock.monotonicMs()
+    const untilMs = nowMs + Math.min(throttleMs, throttleMsMax)
+    const addedMs = untilMs - Math.max(this.#throttledUntilMs, nowMs)
+    if (addedMs <= 0) return
+    this.#throttledUntilMs = untilMs
+    for (const waiting of this.#waiting) waiting.deadlineMs += addedMs
+  }
+
+  /** Sends a request at once, and waits for its response. */
+  #exchange<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    resolve: Waiting['resolve'],
+    reject: Waiting['reject']
+  ): void {
+    if (this.#failure !== undefined) return reject(this.#failure)
+    const correlationId = this.#send(api, version, request)
+    const deadlineMs = this.#beginToWait()
+    this.#waiting.push({ correlationId, read: reader => readResponse(reader, api, version), resolve, reject, deadlineMs })
+  }
+
   get #isWaiting (): boolean {
-    return this.#waiting.length > 0 || this.#unwritten > 0 || this.#socket.connecting
+    return this.#waiting.length > 0 || this.#unwritten > 0 || this.#state === 'connecting'
   }
 
   /** Returns the deadline of a request that is sent now. */
@@ -173,8 +273,9 @@ export class Connection {
    */
   #check (atMs: number): void {
     this.#checkAtMs = Infinity
+    this.#release()
     if (!this.#isWaiting) return
-    let nextMs = this.#silentSinceMs + this.#silenceMs
+    let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
     if (nextMs <= atMs) return this.#break('TIMEOUT')
     // A large response on a slow link may take longer, as long as its bytes keep coming.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
@@ -226,6 +327,9 @@ export class Connection {
           new Reader(bytes, lengthBytes, frameBytes, responseElementsMax)
         )
         if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
+        this.#hasResponded = true
+        const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
+        if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
         waiting.resolve(response)
       } catch (error) {
         this.#break('GARBLED', error)
@@ -244,8 +348,10 @@ export class Connection {
     if (this.#chunkBytes < lengthBytes) return lengthBytes
     if (this.#chunks[0]!.length < lengthBytes) this.#joined()
     const length = this.#chunks[0]!.readUInt32BE(0)
-    if (length <= responseBytesMax) return lengthBytes + length
-    this.#break('GARBLED')
+    if (!this.#hasResponded && length >>> 16 === tlsAlert) {
+      this.#fail(new AccessError(this.address, 'TLS_REQUIRED', 'the broker requires TLS; set the option tls'))
+    } else if (length > responseBytesMax) this.#break('GARBLED')
+    else return lengthBytes + length
     return Infinity
   }
 
@@ -255,7 +361,14 @@ export class Connection {
   }
 
   #break (code: string, cause?: unknown): void {
-    this.#fail(new ConnectionError(this.address, code, { node: this.#node, cause }))
+    // A broker that rejects a client often just closes the connection, so the step at which it did is the only clue.
+    const step = this.#state === 'ready' ? (this.#hasResponded ? undefined : 'first-request') : this.#state
+    const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket, step, code, cause)
+    this.#fail(
+      found?.isFinal === true
+        ? new AccessError(this.address, 'TLS_FAILED', found.text, cause)
+        : new ConnectionError(this.address, code, { node: this.#node, cause, advice: found?.text })
+    )
   }
 
   #fail (failure: Error): void {
@@ -265,7 +378,7 @@ export class Connection {
     this.#cancelCheck?.()
     this.#socket.destroy()
     this.#chunks = []
-    for (const { reject } of this.#waiting.splice(0)) reject(failure)
+    for (const { reject } of [...this.#waiting.splice(0), ...this.#held.splice(0)]) reject(failure)
     if (connectionClosed.hasSubscribers) {
       connectionClosed.publish({
         address: formatAddress(this.address),
@@ -273,4 +386,12 @@ export class Connection {
       })
     }
   }
+}
+
+function throttledError (address: HostPort, leftMs: number): BrokerError {
+  return new BrokerError(
+    ErrorCode.THROTTLING_QUOTA_EXCEEDED,
+    `${formatAddress(address)}: the client has exceeded a quota, and the broker throttles it for another ` +
+      `${Math.ceil(leftMs)} ms; the request was not sent`
+  )
 }

@@ -3,7 +3,7 @@
  * on unknown API keys. A broker closes the connection when it gets an unknown request, but also when it shuts down. To
  * tell these cases apart, the client asks for the broker's feature level after the connection was closed.
  */
-import { formatAddress, type HostPort } from '../../base/address.ts'
+import { formatAddress } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { slotsLevel } from '../../base/domain/message-slots.ts'
 import { pendingLevel } from '../../base/domain/pending-level.ts'
@@ -11,7 +11,7 @@ import { levelFeature } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'
-import { Connection } from './connection.ts'
+import type { Connection } from './connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 
 const versionsMsMax = 5000
@@ -35,7 +35,7 @@ export async function requestExtension<A extends AnyApi> (
   try {
     return await connection.request(api, 0, request)
   } catch (error) {
-    if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection.address, feature)) {
+    if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection, feature)) {
       throw error
     }
     throw new BrokerError(
@@ -45,9 +45,9 @@ export async function requestExtension<A extends AnyApi> (
   }
 }
 
-/** Whether the broker at this address may have the feature. An unreachable broker is assumed to have it. */
-async function mayKnow (address: HostPort, { level }: OwnFeature): Promise<boolean> {
-  const connection = new Connection(address, { silenceMs: versionsMsMax })
+/** Whether the broker that closed a connection may have the feature. An unreachable broker is assumed to have it. */
+async function mayKnow (closed: Connection, { level }: OwnFeature): Promise<boolean> {
+  const connection = closed.redial({ silenceMs: versionsMsMax })
   try {
     const { supportedFeatures } = await connection.request(apiVersions, 3, {
       clientSoftwareName: 'ringmq',

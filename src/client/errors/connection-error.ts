@@ -10,10 +10,16 @@ export function silentPortAdvice (addresses: readonly string[]): string | undefi
   return addresses.some(address => address.endsWith(defaultJobsPort)) ? jobsPortAdvice : undefined
 }
 
+interface Details {
+  readonly node?: number | undefined
+  readonly cause?: unknown
+  readonly advice?: string | undefined
+}
+
 /**
  * A broker is unreachable, does not respond, or closed the connection. The code is a system error code such as
- * ECONNREFUSED, or else TIMEOUT, ENDED (the broker closed the connection) or GARBLED (the response is not in Kafka's
- * protocol).
+ * ECONNREFUSED, or else TIMEOUT, ENDED (the broker closed the connection), GARBLED (the response is not in Kafka's
+ * protocol) or CREDENTIAL_UNAVAILABLE (the program's function did not provide a password or token).
  */
 export class ConnectionError extends RingMQError {
   override name = 'ConnectionError'
@@ -21,17 +27,20 @@ export class ConnectionError extends RingMQError {
   readonly address: string
   /** The node id of the broker if its address came from cluster metadata; undefined if the user gave the address. */
   readonly node: number | undefined
+  /** The likely cause or the remedy, if the code alone does not show it. */
+  readonly advice: string | undefined
 
   constructor (
     address: HostPort,
     code: string,
-    { node, cause }: { readonly node?: number | undefined, readonly cause?: unknown } = {}
+    { node, cause, ...details }: Details = {}
   ) {
     const text = formatAddress(address)
-    const advice = code === 'TIMEOUT' ? silentPortAdvice([text]) : undefined
+    const advice = details.advice ?? (code === 'TIMEOUT' ? silentPortAdvice([text]) : undefined)
     super(code, `${text}: ${code}${advice === undefined ? '' : ` (${advice})`}`, { canRetry: true, cause })
     this.address = text
     this.node = node
+    this.advice = advice
   }
 }
 

@@ -11,6 +11,9 @@ export type RingMQErrorCode =
   'TIMEOUT' |
   'ENDED' |
   'GARBLED' |
+  'TLS_FAILED' |
+  'TLS_REQUIRED' |
+  'CREDENTIAL_UNAVAILABLE' |
   'TOO_MANY_WAITING' |
   'OUTCOME_UNKNOWN' |
   'NOT_ASSIGNED' |
@@ -50,6 +53,13 @@ export type RingMQErrorCode =
  * | `ENDED` | the broker closed the connection |
  * | `GARBLED` | the server at this address does not speak Kafka's protocol |
  * | `ECONNREFUSED` and other system codes | the connection failed |
+ * | `TLS_FAILED` | the TLS handshake failed, for example because a certificate is not trusted or has expired |
+ * | `TLS_REQUIRED` | the broker accepts only TLS, and the option `tls` is not set |
+ * | `SASL_AUTHENTICATION_FAILED` | the broker rejected the user name, password or token |
+ * | `UNSUPPORTED_SASL_MECHANISM` | the broker does not offer the mechanism, or takes no logins at this address |
+ * | `CREDENTIAL_UNAVAILABLE` | the function for the password or token threw the `cause`, or did not return in time |
+ * | `TOPIC_AUTHORIZATION_FAILED` and similar codes | the client lacks a right, which the message names |
+ * | `THROTTLING_QUOTA_EXCEEDED` | the client has exceeded a quota, and cannot send the request in time |
  * | `TOO_MANY_WAITING` | too many calls are in flight; await some of them first |
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |

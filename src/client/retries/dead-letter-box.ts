@@ -24,7 +24,7 @@ import { isOutage } from '../consumer/failure-policy.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
-import type { RetryNames } from './retry-names.ts'
+import { type RetryNames, settlementIdOf } from './retry-names.ts'
 import { checkDeadLetters, failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
 
@@ -69,7 +69,7 @@ export class DeadLetterBox {
       (await this.#request(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
     if (!isReady) await openRetryTopics(router, this.#names)
     const transactions = runTransactions({
-      transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`,
+      transactionalId: settlementIdOf(this.#names),
       transactionMs
     }, failureSettings)
     // The empty transaction fences all other users of this id, and makes their earlier commits readable.

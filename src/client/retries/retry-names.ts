@@ -41,6 +41,12 @@ function shortened (stem: string, suffix: string): string {
   return stem.slice(0, nameCharsMax - end.length) + end
 }
 
+/**
+ * Returns the transactional id for redriving and dropping dead letters. It must never change: programs of all versions
+ * fence each other with it, so that no letter is redriven twice.
+ */
+export const settlementIdOf = ({ deadLetters }: RetryNames): string => `ringmq-dead-letters-${deadLetters}`
+
 /** Returns the value of the setting `ringmq.retry.of`. */
 export const retryOf = ({ topic, group }: Pick<RetryNames, 'topic' | 'group'>): string => `${topic}/${group}`.trim()
 

@@ -1,7 +1,6 @@
 /**
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
-import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { WorkContext } from '../consumer/consumer-loop.ts'
 import { checkCall, type GroupOptions, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
@@ -12,6 +11,7 @@ import { GroupConsumer } from '../consumer/group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
+import { generateTransactionalId } from '../transactions/transactional-id.ts'
 import type { RetriedMessage } from './failed-message.ts'
 import type { RetriedWork } from './retrying-work.ts'
 import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
@@ -84,7 +84,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
     const loop = this.options
-    const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoRandom)}`, transactionMs }
+    const transactions = { transactionalId: loop.instanceId ?? generateTransactionalId(loop.group), transactionMs }
     const typed: RetriedWork = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')

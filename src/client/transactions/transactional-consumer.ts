@@ -1,5 +1,4 @@
 /** The public API of the consumer that commits its output and its offsets in one transaction. */
-import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { Assignment } from '../consumer/consumer-loop.ts'
 import {
@@ -15,6 +14,7 @@ import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from '../consumer/batch-size.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
+import { generateTransactionalId } from './transactional-id.ts'
 import type { TransactionalWorker } from './transactional-work.ts'
 
 /**
@@ -66,7 +66,7 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
         await traced(group, typed, router.cluster)(messages)
       }
       const transactions = runTransactions({
-        transactionalId: instanceId ?? `${group}-${uuidHex(cryptoRandom)}`,
+        transactionalId: instanceId ?? generateTransactionalId(group),
         transactionMs
       })
       const onAssigned = async (assignment: Assignment): Promise<void> => {

@@ -1,0 +1,51 @@
+/** What all connections of a client share to secure themselves: the TLS context and the credentials. */
+import type { Socket } from 'node:net'
+import type { HostPort } from '../../base/address.ts'
+import { Credentials } from './credentials.ts'
+import { type Diagnosis, hangUpAdvice, type Step, tlsProblem } from './diagnosis.ts'
+import { LoginSession, type SendRequest } from './login-session.ts'
+import { nodeTls, type Security } from './security-options.ts'
+
+/** Matches IP addresses, which TLS does not allow as server names. */
+const ipAddress = /^[\d.]+$|:/
+
+export class ClientSecurity {
+  readonly #security: Security
+  readonly #credentials: Credentials | undefined
+
+  /** @param waitMs  the longest wait for the program's function that returns a password or token */
+  constructor (security: Security, waitMs: number) {
+    this.#security = security
+    this.#credentials = security.login === undefined ? undefined : new Credentials(security.login, waitMs)
+  }
+
+  get username (): string | undefined {
+    return this.#security.login?.username
+  }
+
+  /** Starts a TLS connection, or returns undefined if the client does not use TLS. */
+  connectTls ({ host, port }: HostPort): Socket | undefined {
+    const { tls } = this.#security
+    if (tls === undefined) return undefined
+    return nodeTls().connect({
+      ...tls,
+      host,
+      port,
+      // Node.js sends no server name by itself, and proxies in front of brokers route by it.
+      servername: tls.servername ?? (ipAddress.test(host) ? undefined : host),
+      // Only the option turns verification off, not a variable that was set for another part of the program.
+      rejectUnauthorized: tls.rejectUnauthorized !== false
+    })
+  }
+
+  /** Returns the login state of a new connection, or undefined if the client does not log in. */
+  session (address: HostPort, send: SendRequest): LoginSession | undefined {
+    return this.#credentials === undefined ? undefined : new LoginSession(this.#credentials, address, send)
+  }
+
+  /** Explains why a connection broke before the broker had served it, if its security may be the reason. */
+  diagnose (socket: Socket, step: Step, code: string, cause: unknown): Diagnosis | undefined {
+    return (this.#security.tls === undefined ? undefined : tlsProblem(socket, code, cause)) ??
+      hangUpAdvice(this.#security, step, code)
+  }
+}

@@ -1,0 +1,46 @@
+/** A client's password or token, which all its connections share. */
+import { systemClock } from '../../base/clock.ts'
+import type { SaslMechanism, ScramMechanism } from '../../sasl/mechanisms.ts'
+import { ScramPassword } from '../../sasl/scram-client.ts'
+import { beforeDeadline } from '../deadlines.ts'
+import { isText, type Login } from './security-options.ts'
+
+export class Credentials {
+  readonly mechanism: SaslMechanism
+  /** Empty for a token. */
+  readonly username: string
+  readonly #login: Login
+  readonly #waitMs: number
+  /** The running call of the program's function. Connections that log in at the same time share it. */
+  #call: Promise<string> | undefined
+  #scram: { readonly password: string, readonly keys: ScramPassword } | undefined
+
+  constructor (login: Login, waitMs: number) {
+    this.mechanism = login.mechanism
+    this.username = login.username ?? ''
+    this.#login = login
+    this.#waitMs = waitMs
+  }
+
+  /** Returns the current password or token. @throws any error of the program's function */
+  async secret (): Promise<string> {
+    const { credential } = this.#login
+    if (typeof credential === 'string') return credential
+    return await (this.#call ??= this.#ask(credential).finally(() => {
+      this.#call = undefined
+    }))
+  }
+
+  async #ask (provide: () => string | Promise<string>): Promise<string> {
+    const late = new Error(`it did not return within ${this.#waitMs} ms`)
+    const secret = await beforeDeadline(Promise.try(provide), systemClock.monotonicMs() + this.#waitMs, late)
+    if (!isText(secret)) throw new Error('it must return text that is not empty')
+    return secret
+  }
+
+  /** Returns the keys of a password. They are derived again only when the password changes. */
+  scramKeys (mechanism: ScramMechanism, password: string): ScramPassword {
+    if (this.#scram?.password !== password) this.#scram = { password, keys: new ScramPassword(mechanism, password) }
+    return this.#scram.keys
+  }
+}

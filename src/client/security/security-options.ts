@@ -1,0 +1,134 @@
+/** The client's options for TLS and for logging in, and their validation. No error message quotes a secret. */
+import type * as Tls from 'node:tls'
+import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
+import { optionsProblem } from '../arguments.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+
+/**
+ * Options of Node.js's `tls.connect`. `ca` is the certificate of the CA that the brokers' certificates come from, and
+ * `cert` and `key` are a client certificate. All three are PEM text, not file names.
+ */
+export type TlsOptions = Omit<Tls.ConnectionOptions, 'host' | 'port' | 'path' | 'socket'>
+
+/**
+ * A password or a token, or a function that returns one. The client calls the function for every login, so that it can
+ * return a fresh value.
+ */
+export type Credential = string | (() => string | Promise<string>)
+
+/** A login with a user name and a password. */
+export interface PasswordLogin {
+  /** `SCRAM-SHA-256` by default. `PLAIN` sends the password itself to the broker. */
+  readonly mechanism?: 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'PLAIN' | undefined
+  readonly username: string
+  readonly password: Credential
+  /** Allows `PLAIN` without TLS, where anyone on the network can read the password; false by default. */
+  readonly allowPlaintext?: boolean | undefined
+}
+
+/** A login with an OAuth 2 access token. */
+export interface TokenLogin {
+  readonly mechanism: 'OAUTHBEARER'
+  /** The token. Pass a function, because the client needs a new token before the previous one expires. */
+  readonly token: Credential
+  /** Allows a login without TLS, where anyone on the network can read the token; false by default. */
+  readonly allowPlaintext?: boolean | undefined
+}
+
+/** How the client logs in. */
+export type SaslOptions = PasswordLogin | TokenLogin
+
+/** The options that secure a client's connections. */
+export interface SecurityOptions {
+  /**
+   * Encrypts the connections, and verifies the brokers' certificates and host names. `true` trusts the CAs that Node.js
+   * trusts. TLS is off by default.
+   */
+  readonly tls?: boolean | TlsOptions | undefined
+  /** Logs in on every connection. By default the client does not log in. */
+  readonly sasl?: SaslOptions | undefined
+}
+
+/** Validated {@link SaslOptions}. */
+export interface Login {
+  readonly mechanism: SaslMechanism
+  /** Undefined for a token, whose subject only the broker determines. */
+  readonly username: string | undefined
+  readonly credential: Credential
+}
+
+/** Validated {@link SecurityOptions}. */
+export interface Security {
+  readonly tls: TlsOptions | undefined
+  readonly login: Login | undefined
+}
+
+const passwordOptions = ['mechanism', 'username', 'password', 'allowPlaintext'] satisfies Array<keyof PasswordLogin>
+const tokenOptions = ['mechanism', 'token', 'allowPlaintext'] satisfies Array<keyof TokenLogin>
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function securityOf (options: SecurityOptions): Security {
+  const tls = tlsOf(options.tls)
+  return { tls, login: options.sasl === undefined ? undefined : loginOf(options.sasl, tls !== undefined) }
+}
+
+function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {
+  if (tls === undefined || tls === false) return undefined
+  if (tls === true) return tlsOf({})
+  if (!isRecord(tls)) throw invalidSecret('tls', "true, or an object such as { ca: readFileSync('ca.pem') }")
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    // Node.js ignores a `ca` that is not PEM, and then reports every certificate as untrusted.
+    if ([tls[name] ?? []].flat().some(pem => !isRecord(pem) && !String(pem).includes('-----BEGIN '))) {
+      throw invalidSecret(`tls.${name}`, `PEM text, such as readFileSync('${name}.pem'), not the name of a file`)
+    }
+  }
+  if ((tls.cert === undefined) !== (tls.key === undefined)) {
+    throw new RingMQError('INVALID_ARGUMENT', 'a client certificate needs both tls.cert and tls.key')
+  }
+  try {
+    // All connections share one context, so that the certificates are parsed once.
+    return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(tls) }
+  } catch (cause) {
+    // Node.js quotes a value of the wrong type, which may be the passphrase.
+    const reason = cause instanceof TypeError ? 'an option has the wrong type' : (cause as Error).message
+    throw new RingMQError('INVALID_ARGUMENT', `tls: the options cannot be used: ${reason}`)
+  }
+}
+
+/** Loads the module at its first use, because programs without TLS do not need its memory. */
+export const nodeTls = (): typeof Tls => process.getBuiltinModule('node:tls')
+
+function loginOf (sasl: SaslOptions, hasTls: boolean): Login {
+  if (!isRecord(sasl)) throw invalidSecret('sasl', "an object such as { username: 'shop', password }")
+  // Other clients for Node.js spell the mechanisms in lower case.
+  const mechanism = saslMechanisms.find(name => name === String(sasl.mechanism ?? 'SCRAM-SHA-256').toUpperCase())
+  if (mechanism === undefined) throw invalidArgument('sasl.mechanism', sasl.mechanism, saslMechanisms.join(', '))
+  const isToken = mechanism === 'OAUTHBEARER'
+  const problem = optionsProblem(sasl, isToken ? tokenOptions : passwordOptions)
+  if (problem !== undefined) throw new RingMQError('INVALID_ARGUMENT', `sasl with ${mechanism}: ${problem.message}`)
+  const { username, password, token, allowPlaintext } = sasl as Partial<Omit<PasswordLogin, 'mechanism'> & TokenLogin>
+  if (!isToken && !isText(username)) throw invalidArgument('sasl.username', username, 'the name of a user')
+  const credential = isToken ? token : password
+  if (!isText(credential) && typeof credential !== 'function') {
+    throw invalidSecret(isToken ? 'sasl.token' : 'sasl.password', 'text that is not empty, or a function that returns it')
+  }
+  if (!hasTls && allowPlaintext !== true && (isToken || mechanism === 'PLAIN')) {
+    throw new RingMQError(
+      'INVALID_ARGUMENT',
+      `${mechanism} without TLS would expose the ${isToken ? 'token' : 'password'} to the network; ` +
+        'set tls, or sasl.allowPlaintext if the network is trusted'
+    )
+  }
+  return { mechanism, username, credential }
+}
+
+/** Whether a value can be a user name, a password or a token. SASL messages use the NUL character as a separator. */
+export const isText = (value: unknown): value is string =>
+  typeof value === 'string' && value !== '' && !value.includes('\0')
+
+const isRecord = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value)
+
+/** Like `invalidArgument`, but does not quote the value. */
+const invalidSecret = (name: string, allowed: string): RingMQError =>
+  new RingMQError('INVALID_ARGUMENT', `${name}: this value is not allowed; allowed: ${allowed}`)
