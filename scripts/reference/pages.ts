@@ -66,8 +66,8 @@ const topics: Readonly<Record<string, Topic>> = {
     types: ['Table', 'TableOptions']
   },
   admin: {
-    title: 'Topics and groups',
-    about: '`client.admin()` manages topics and consumer groups.',
+    title: 'Administration',
+    about: '`client.admin()` manages topics, consumer groups, users, ACLs and quotas.',
     types: ['Admin']
   },
   diagnostics: {

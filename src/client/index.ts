@@ -15,6 +15,9 @@ export type {
   TokenLogin
 } from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
+export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
+export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
+export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/consumer-loop.ts'
 export type { DeserializerOptions, Deserializers } from './consumer/deserializers.ts'

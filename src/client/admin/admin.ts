@@ -1,4 +1,4 @@
-/** The public API for topics and consumer groups. The first call loads the implementation. */
+/** The public API for topics, groups, users, ACLs and quotas. The first call loads the implementation. */
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { withoutUnit } from '../../base/config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
@@ -6,8 +6,11 @@ import type { PartitionInfo } from '../cluster/cluster.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
+import type { Acl, AclFilter } from './acls.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { OpenClient } from '../open-client.ts'
+import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
+import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import { warnOnce } from '../warnings.ts'
 
 /** A topic to create with `admin.createTopic`. */
@@ -55,7 +58,7 @@ export interface GroupDetails extends Group {
 
 const topicOptions = ['name', 'partitions', 'replicas', 'config'] as const satisfies ReadonlyArray<keyof NewTopic>
 
-/** Creates, changes, describes and deletes topics, and manages consumer groups. Every failure is a `RingMQError`. */
+/** Manages topics, consumer groups, users, ACLs and quotas. Every failure is a `RingMQError`. */
 export class Admin {
   readonly #load: () => Promise<OpenClient>
 
@@ -204,6 +207,77 @@ export class Admin {
     await this.#run(async ({ router }) => {
       await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
     })
+  }
+
+  /** Returns the users that log in with a password, sorted by name. The first administrator is not among them. */
+  async listUsers (): Promise<UserSummary[]> {
+    return await this.#security(async admin => await admin.listUsers())
+  }
+
+  /**
+   * Creates a user, or replaces a user's password. A new user has no rights. The brokers receive a salted hash, which
+   * is enough to log in, so use TLS.
+   *
+   * @example await admin.setUser('shop', { password })
+   */
+  async setUser (name: string, options: UserOptions): Promise<void> {
+    await this.#security(async admin => await admin.setUser(name, options))
+  }
+
+  /**
+   * Deletes a user and closes its connections. Its ACLs and quotas stay, and apply to a later user of the same name.
+   * @throws RingMQError  RESOURCE_NOT_FOUND
+   */
+  async deleteUser (name: string): Promise<void> {
+    await this.#security(async admin => await admin.deleteUser(name))
+  }
+
+  /**
+   * Adds ACLs, unless they exist. If the brokers reject one, they may have added the others.
+   *
+   * @example
+   * await admin.createAcls([
+   *   { principal: 'User:shop', operation: 'Write', resourceType: 'Topic', resourceName: 'orders' }
+   * ])
+   */
+  async createAcls (acls: readonly Acl[]): Promise<void> {
+    await this.#security(async admin => await admin.createAcls(acls))
+  }
+
+  /**
+   * Returns the ACLs that the filter selects, or all.
+   * @example const acls = await admin.listAcls({ principal: 'User:shop' })
+   */
+  async listAcls (filter?: AclFilter): Promise<Acl[]> {
+    return await this.#security(async admin => await admin.listAcls(filter))
+  }
+
+  /**
+   * Deletes the ACLs that the filter selects, which also affects open connections. The filter must not be empty.
+   * @returns the deleted ACLs
+   * @example await admin.deleteAcls({ principal: 'User:shop' })
+   */
+  async deleteAcls (filter: AclFilter): Promise<Acl[]> {
+    return await this.#security(async admin => await admin.deleteAcls(filter))
+  }
+
+  /** Returns all entities that have a quota. */
+  async listQuotas (): Promise<Quota[]> {
+    return await this.#security(async admin => await admin.listQuotas())
+  }
+
+  /**
+   * Changes limits of an entity atomically. The others keep their values.
+   * @example await admin.setQuotas({ user: 'shop' }, { producer_byte_rate: 1_000_000, consumer_byte_rate: null })
+   */
+  async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
+    await this.#security(async admin => await admin.setQuotas(entity, values))
+  }
+
+  async #security<T> (work: (admin: SecurityAdmin) => Promise<T>): Promise<T> {
+    return await this.#admit(async ({ router }) =>
+      await work(new (await import('./security-admin.ts')).SecurityAdmin(router.cluster))
+    )
   }
 
   async #ofTopic<T> (name: string, work: (client: OpenClient) => Promise<T>): Promise<T> {

@@ -28,7 +28,9 @@ const defaultTimeoutMs = 30_000
 const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const clientIdBytesMax = 255
-const optionNames = ['brokers', 'timeoutMs', 'clientId', 'tls', 'sasl'] as const satisfies ReadonlyArray<keyof RingMQOptions>
+const optionNames = ['brokers', 'timeoutMs', 'clientId', 'tls', 'sasl'] as const satisfies ReadonlyArray<
+  keyof RingMQOptions
+>
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function clusterAt (given: RingMQOptions): ClusterOptions {

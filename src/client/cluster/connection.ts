@@ -112,8 +112,11 @@ export class Connection {
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
-    this.#session = security?.session(address, async (api, version, request) =>
-      await new Promise((resolve, reject) => this.#exchange(api, version, request, resolve, reject)))
+    this.#session = security?.session(
+      address,
+      async (api, version, request) =>
+        await new Promise((resolve, reject) => this.#exchange(api, version, request, resolve, reject))
+    )
     const tlsSocket = security?.connectTls(address)
     this.#socket = (tlsSocket ?? connect({ host: address.host, port: address.port }))
       .setNoDelay(true)
@@ -155,18 +158,20 @@ export class Connection {
    * can then reuse its buffers.
    */
   async tell<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<void> {
-    await new Promise<void>((resolve, reject) => this.#submit(() => {
-      this.#send(api, version, request, error => {
-        this.#unwritten--
-        if (this.#waiting.length === 0) this.#silentSinceMs = systemClock.monotonicMs()
-        if (error != null) this.#break((error as NodeJS.ErrnoException).code ?? error.message, error)
-        // A socket that is destroyed in the middle of a write reports no error for it.
-        if (this.#failure === undefined) resolve()
-        else reject(this.#failure)
-      })
-      this.#beginToWait()
-      this.#unwritten++
-    }, reject))
+    await new Promise<void>((resolve, reject) =>
+      this.#submit(() => {
+        this.#send(api, version, request, error => {
+          this.#unwritten--
+          if (this.#waiting.length === 0) this.#silentSinceMs = systemClock.monotonicMs()
+          if (error != null) this.#break((error as NodeJS.ErrnoException).code ?? error.message, error)
+          // A socket that is destroyed in the middle of a write reports no error for it.
+          if (this.#failure === undefined) resolve()
+          else reject(this.#failure)
+        })
+        this.#beginToWait()
+        this.#unwritten++
+      }, reject)
+    )
   }
 
   close (): void {
@@ -241,7 +246,13 @@ export class Connection {
     if (this.#failure !== undefined) return reject(this.#failure)
     const correlationId = this.#send(api, version, request)
     const deadlineMs = this.#beginToWait()
-    this.#waiting.push({ correlationId, read: reader => readResponse(reader, api, version), resolve, reject, deadlineMs })
+    this.#waiting.push({
+      correlationId,
+      read: reader => readResponse(reader, api, version),
+      resolve,
+      reject,
+      deadlineMs
+    })
   }
 
   get #isWaiting (): boolean {

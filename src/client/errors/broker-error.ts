@@ -16,23 +16,75 @@ export class BrokerError extends RingMQError {
   }
 }
 
+type Right = readonly [operation: string, name: string]
+
+/** The rights that a request needs. A broker that denies it says only which type of resource was the reason. */
+export interface Needs {
+  readonly topic?: Right
+  readonly tube?: Right
+  readonly group?: Right
+  readonly transactionalId?: Right
+  readonly cluster?: string
+}
+
+/** Returns a text such as `Write on topic "orders"`, or undefined unless the code denies one of these rights. */
+function deniedRight (errorCode: number, { topic, tube, group, transactionalId, cluster }: Needs): string | undefined {
+  const text = (type: string, right: Right | undefined): string | undefined =>
+    right === undefined ? undefined : `${right[0]} on ${type} ${shown(right[1])}`
+  switch (errorCode) {
+    case ErrorCode.TOPIC_AUTHORIZATION_FAILED:
+      return text('topic', topic) ?? text('tube', tube)
+    case ErrorCode.GROUP_AUTHORIZATION_FAILED:
+      return text('group', group)
+    case ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
+      return text('transactional id', transactionalId)
+    case ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+      return cluster === undefined ? undefined : `${cluster} on the cluster`
+    default:
+      return undefined
+  }
+}
+
+/** Creates the error for a response. If the request was denied, the message names the missing right. */
+export function brokerError (errorCode: number, detail: string | null, needs: Needs): BrokerError {
+  const right = deniedRight(errorCode, needs)
+  return new BrokerError(
+    errorCode,
+    right === undefined ? detail : `access denied: the client needs ${right}; see \`ringmq acl grant --help\``
+  )
+}
+
+/** Whether a broker denied a request because of its ACLs. */
+export const isDenial = (error: unknown): error is BrokerError =>
+  error instanceof BrokerError && error.code.endsWith('_AUTHORIZATION_FAILED')
+
 /**
  * Creates an error about one topic. It adds the topic's name, unless the broker's message already names the topic or a
  * setting.
+ *
+ * @param operation  the right on the topic that the request needs
  */
-export function topicError (topic: string, errorCode: number, detail: string | null = null): BrokerError {
+export function topicError (
+  topic: string,
+  errorCode: number,
+  detail: string | null = null,
+  operation?: string
+): BrokerError {
+  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined) {
+    return brokerError(errorCode, detail, { topic: [operation, topic] })
+  }
   const { message } = new BrokerError(errorCode, detail)
   const isNamed = detail !== null &&
     (errorCode === ErrorCode.INVALID_CONFIG || detail.split(/[^\w.-]+/).includes(topic))
   return new BrokerError(errorCode, isNamed ? detail : `${message} (topic ${shown(topic)})`)
 }
 
-/** Like {@link check}, for a response about one topic. */
-export function checkTopic (topic: string, errorCode: number, detail: string | null = null): void {
-  if (errorCode !== ErrorCode.NONE) throw topicError(topic, errorCode, detail)
+/** Like {@link check}, for a response about one topic. See {@link topicError}. */
+export function checkTopic (topic: string, errorCode: number, detail: string | null = null, operation?: string): void {
+  if (errorCode !== ErrorCode.NONE) throw topicError(topic, errorCode, detail, operation)
 }
 
 /** @throws BrokerError  unless the error code is NONE */
-export function check (errorCode: number, detail: string | null = null): void {
-  if (errorCode !== ErrorCode.NONE) throw new BrokerError(errorCode, detail)
+export function check (errorCode: number, detail: string | null = null, needs?: Needs): void {
+  if (errorCode !== ErrorCode.NONE) throw brokerError(errorCode, detail, needs ?? {})
 }

@@ -29,8 +29,10 @@ export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagn
     return final(`the broker's certificate is not accepted (${cause.message}); ${remedies[code] ?? trustRemedy}`)
   }
   if (/^ERR_SSL_.*ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
-    return final(`the broker requires a valid client certificate from a CA that it trusts (${code}); ` +
-      'check tls.cert and tls.key')
+    return final(
+      `the broker requires a valid client certificate from a CA that it trusts (${code}); ` +
+        'check tls.cert and tls.key'
+    )
   }
   if (/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(code)) {
     return final('the server does not use TLS on this port; check the port, or remove the option tls')

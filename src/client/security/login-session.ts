@@ -125,7 +125,9 @@ export class LoginSession {
       ? ['with a token', tokenRemedy(secret)]
       : [`of user ${shown(username)} with ${mechanism}`, 'check the user name and the password']
     // Some servers repeat a malformed message in their reason.
-    const text = `the login ${subject} failed (${this.#hasToken ? reason.replaceAll(secret, '***') : reason}); ${remedy}`
+    const text = `the login ${subject} failed (${
+      this.#hasToken ? reason.replaceAll(secret, '***') : reason
+    }); ${remedy}`
     return new AccessError(this.#address, 'SASL_AUTHENTICATION_FAILED', text)
   }
 }

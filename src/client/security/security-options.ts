@@ -110,7 +110,10 @@ function loginOf (sasl: SaslOptions, hasTls: boolean): Login {
   if (!isToken && !isText(username)) throw invalidArgument('sasl.username', username, 'the name of a user')
   const credential = isToken ? token : password
   if (!isText(credential) && typeof credential !== 'function') {
-    throw invalidSecret(isToken ? 'sasl.token' : 'sasl.password', 'text that is not empty, or a function that returns it')
+    throw invalidSecret(
+      isToken ? 'sasl.token' : 'sasl.password',
+      'text that is not empty, or a function that returns it'
+    )
   }
   if (!hasTls && allowPlaintext !== true && (isToken || mechanism === 'PLAIN')) {
     throw new RingMQError(

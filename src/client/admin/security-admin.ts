@@ -1,0 +1,226 @@
+/** The requests that manage users, ACLs and quotas. They are Kafka's, so they work with its brokers too. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
+import { alterUserScramCredentials } from '../../protocol/apis/alter-user-scram-credentials.ts'
+import { createAcls } from '../../protocol/apis/create-acls.ts'
+import { deleteAcls } from '../../protocol/apis/delete-acls.ts'
+import { describeAcls } from '../../protocol/apis/describe-acls.ts'
+import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas.ts'
+import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
+import { type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
+import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../sasl/scram-keys.ts'
+import { optionsProblem, requireObject } from '../arguments.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { isRetriable, retrying } from '../deadlines.ts'
+import { BrokerError, check, type Needs } from '../errors/broker-error.ts'
+import { invalidArgument, RingMQError, shown } from '../errors/error.ts'
+import { isText } from '../security/security-options.ts'
+import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter } from './acls.ts'
+import { decodeEntity, encodeChanges, encodeEntity, type Quota, type QuotaChanges, type QuotaEntity } from './quotas.ts'
+
+/** A user, as returned by `admin.listUsers`. */
+export interface UserSummary {
+  readonly name: string
+  /** The mechanisms for which the brokers store a verifier of the password. */
+  readonly credentials: ReadonlyArray<
+    { readonly mechanism: 'SCRAM-SHA-256' | 'SCRAM-SHA-512', readonly iterations: number }
+  >
+}
+
+/** Options of `admin.setUser`. */
+export interface UserOptions {
+  readonly password: string
+  /** The mechanisms with which the user can log in; both by default. `PLAIN` works with either. */
+  readonly mechanisms?: ReadonlyArray<'SCRAM-SHA-256' | 'SCRAM-SHA-512'> | undefined
+  /** The number of PBKDF2 iterations, from 4,096, which is the default, to 16,384. */
+  readonly iterations?: number | undefined
+  /** Whether to close the user's open connections, for example after a leak; false by default. Kafka ignores it. */
+  readonly disconnect?: boolean | undefined
+}
+
+interface Result {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+const userOptions = ['password', 'mechanisms', 'iterations', 'disconnect'] satisfies Array<keyof UserOptions>
+/** The maximum number of ACLs in one request. */
+const aclsAtOnce = 1000
+
+const codeOf = (mechanism: ScramMechanism): number => scramMechanisms.indexOf(mechanism) + 1
+
+/** See the methods of the same names in `Admin`. */
+export class SecurityAdmin {
+  readonly #cluster: Cluster
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  async listUsers (): Promise<UserSummary[]> {
+    const { results } = await this.#request(
+      describeUserScramCredentials,
+      0,
+      { users: null },
+      { needs: { cluster: 'Describe' }, results: response => [response, ...response.results] }
+    )
+    return results.toSorted((a, b) => a.user < b.user ? -1 : 1).map(({ user, credentialInfos }) => ({
+      name: user,
+      credentials: scramMechanisms.flatMap(mechanism =>
+        credentialInfos.filter(info => info.mechanism === codeOf(mechanism))
+          .map(({ iterations }) => ({ mechanism, iterations }))
+      )
+    }))
+  }
+
+  /** Sends one request for each mechanism, because a request may name a user only once. */
+  async setUser (name: string, options: UserOptions): Promise<void> {
+    requireUser(name)
+    const { password, mechanisms, iterations, disconnect } = checkedUser(options)
+    const upsertions = await Promise.all(mechanisms.map(async mechanism => {
+      const salt = randomSalt()
+      const saltedPassword = await saltPassword(mechanism, password, { salt, iterations })
+      return { name, mechanism: codeOf(mechanism), iterations, salt, saltedPassword }
+    }))
+    const upsert = async (upsertion: typeof upsertions[number], disconnect: boolean): Promise<unknown> =>
+      await this.#request(
+        alterUserScramCredentials,
+        0,
+        { deletions: [], upsertions: [upsertion], disconnect },
+        { needs: { cluster: 'Alter' }, results: ({ results }) => results }
+      )
+    // The previous password must not stay valid for another mechanism. Connections are closed only once it is valid
+    // for none, or they could come back with it.
+    const others = scramMechanisms.filter(mechanism => !mechanisms.includes(mechanism))
+    for (const upsertion of upsertions) await upsert(upsertion, false)
+    for (const mechanism of others) await this.#deleteCredential(name, mechanism)
+    if (disconnect) await upsert(upsertions[0]!, true)
+  }
+
+  async deleteUser (name: string): Promise<void> {
+    requireUser(name)
+    let hasExisted = false
+    for (const mechanism of scramMechanisms) if (await this.#deleteCredential(name, mechanism)) hasExisted = true
+    if (!hasExisted) throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
+  }
+
+  /** @returns false if the user has no such credential */
+  async #deleteCredential (name: string, mechanism: ScramMechanism): Promise<boolean> {
+    const request = { deletions: [{ name, mechanism: codeOf(mechanism) }], upsertions: [], disconnect: false }
+    const { results } = await this.#request(alterUserScramCredentials, 0, request, {
+      needs: { cluster: 'Alter' },
+      results: ({ results }) => results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND),
+      canRepeat: false
+    })
+    return results.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+  }
+
+  async createAcls (acls: readonly Acl[]): Promise<void> {
+    if (!Array.isArray(acls)) throw invalidArgument('acls', acls, 'a list of ACLs')
+    const all = acls.map(encodeAcl)
+    for (let at = 0; at < all.length; at += aclsAtOnce) {
+      await this.#request(
+        createAcls,
+        3,
+        { creations: all.slice(at, at + aclsAtOnce) },
+        { needs: { cluster: 'Alter' }, results: ({ results }) => results }
+      )
+    }
+  }
+
+  async listAcls (filter: AclFilter = {}): Promise<Array<Required<Acl>>> {
+    const { resources } = await this.#request(describeAcls, 3, encodeFilter(filter), {
+      needs: { cluster: 'Describe' },
+      results: response => [response]
+    })
+    return resources.flatMap(({ acls, ...resource }) => acls.map(entry => decodeAcl({ ...resource, ...entry })))
+  }
+
+  async deleteAcls (filter: AclFilter): Promise<Array<Required<Acl>>> {
+    const filters = [encodeFilter(filter)]
+    if (Object.values(filter).every(value => value === undefined)) {
+      throw new RingMQError('INVALID_ARGUMENT', 'the filter is empty, so it would delete every ACL')
+    }
+    const { results } = await this.#request(
+      deleteAcls,
+      3,
+      { filters },
+      {
+        needs: { cluster: 'Alter' },
+        results: ({ results }) => results.flatMap(result => [result, ...result.matchingAcls]),
+        canRepeat: false
+      }
+    )
+    return results.flatMap(({ matchingAcls }) => matchingAcls.map(decodeAcl))
+  }
+
+  async listQuotas (): Promise<Quota[]> {
+    const { entries } = await this.#request(
+      describeClientQuotas,
+      1,
+      { components: [], strict: false },
+      { needs: { cluster: 'DescribeConfigs' }, results: response => [response] }
+    )
+    return (entries ?? []).map(({ entity, values }) => ({
+      entity: decodeEntity(entity),
+      values: Object.fromEntries(values.map(({ key, value }) => [key, value]))
+    }))
+  }
+
+  async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
+    const entries = [{ entity: encodeEntity(entity), ops: encodeChanges(values) }]
+    await this.#request(
+      alterClientQuotas,
+      1,
+      { entries, validateOnly: false },
+      { needs: { cluster: 'AlterConfigs' }, results: ({ entries }) => entries }
+    )
+  }
+
+  /**
+   * Sends a request to any broker, and throws the first error among its `results`.
+   * @param canRepeat  false for a deletion, whose repetition after a lost response would report that nothing existed
+   */
+  async #request<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    { needs, results, canRepeat = true }: {
+      readonly needs: Needs
+      readonly results: (response: ResponseToRead<A>) => readonly Result[]
+      readonly canRepeat?: boolean
+    }
+  ): Promise<ResponseToRead<A>> {
+    let isSent = false
+    const isRejected = (error: unknown): boolean => error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
+    return await retrying(this.#cluster.timeoutMs, async inTime => {
+      isSent = false
+      const connection = await inTime(this.#cluster.any())
+      isSent = true
+      const response = await connection.request(api, version, request)
+      for (const { errorCode, errorMessage } of results(response)) check(errorCode, errorMessage, needs)
+      return response
+    }, error => isRetriable(error) && (canRepeat || !isSent || isRejected(error)))
+  }
+}
+
+function requireUser (name: unknown): void {
+  if (!isText(name)) throw invalidArgument('name', name, 'the name of a user')
+}
+
+function checkedUser (options: UserOptions): { [Name in keyof UserOptions]-?: NonNullable<UserOptions[Name]> } {
+  // A program that passes the password in place of the options must not find it in the error message.
+  requireObject('options', typeof options === 'string' ? undefined : options, '{ password }')
+  const problem = optionsProblem(options, userOptions)
+  if (problem !== undefined) throw problem
+  const { password, mechanisms = scramMechanisms, iterations = iterationsMin, disconnect = false } = options
+  if (!isText(password)) throw new RingMQError('INVALID_ARGUMENT', 'password: it must be text that is not empty')
+  if (!Array.isArray(mechanisms) || mechanisms.length === 0 || mechanisms.some(name => codeOf(name) === 0)) {
+    throw invalidArgument('mechanisms', mechanisms, `a list of ${scramMechanisms.join(', ')} or both`)
+  }
+  if (!Number.isInteger(iterations) || iterations < iterationsMin || iterations > iterationsMax) {
+    throw invalidArgument('iterations', iterations, `a whole number from ${iterationsMin} to ${iterationsMax}`)
+  }
+  return { password, mechanisms, iterations, disconnect }
+}
