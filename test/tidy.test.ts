@@ -119,6 +119,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:net': [
     'src/net/',
     'src/client/cluster/connection.ts',
+    'src/client/security/',
     'src/cli/bench/beanstalk.ts',
     'src/cli/security/',
     'src/disk/folder-lock.ts'

@@ -23,7 +23,7 @@ const topics: Readonly<Record<string, Topic>> = {
   client: {
     title: 'Client',
     about: 'The client, its options and its errors. See the [SDK guide](../../guides/sdk.md).',
-    types: ['RingMQ', 'RingMQOptions', 'RingMQError', 'CallOptions', 'Duration', 'Moment']
+    types: ['RingMQ', 'RingMQOptions', 'SecurityOptions', 'RingMQError', 'CallOptions', 'Duration', 'Moment']
   },
   producers: {
     title: 'Producers',
@@ -79,7 +79,7 @@ const topics: Readonly<Record<string, Topic>> = {
   broker: {
     title: 'Embedded broker',
     about: 'A complete broker that runs inside a program or a test.',
-    types: ['startBroker', 'BrokerOptions', 'BrokerHooks', 'Broker', 'ConfigError']
+    types: ['startBroker', 'BrokerOptions', 'ListenerEntry', 'BrokerHooks', 'Broker', 'ConfigError']
   },
   jobs: {
     title: 'Job library',
