@@ -36,6 +36,7 @@ import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import { Gateway } from '../net/gateway/gateway.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
+import type { Guard } from '../net/kafka/routes.ts'
 import { readJoinRequest } from '../discovery/responses.ts'
 import { comeBack, type CameBack } from '../discovery/rejoin.ts'
 import { discoveredOf } from '../discovery/membership.ts'
@@ -115,7 +116,8 @@ export function reactorProgram (
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
       const audit = isOff ? undefined : (await import('./open-audit.ts')).openAudit(context, ports)
-      return new Reactor(context, ports, audit).program()
+      const guard = isOff ? undefined : (await import('../net/kafka/rights/rules.ts')).guard
+      return new Reactor(context, ports, guard, audit).program()
     }
   }
 }
@@ -129,6 +131,7 @@ class Reactor {
   readonly #metrics: MetricRow
   readonly #topicMetrics: TopicMetrics
   readonly #logger: Logger
+  readonly #guard: Guard | undefined
   readonly #audit: Audit
   readonly #openedAudit: OpenedAudit | undefined
   readonly #leaders: LostLeaders
@@ -156,7 +159,12 @@ class Reactor {
   /** Set if this version of the broker is too old for its cluster. */
   #unfit: Unstartable | undefined
 
-  constructor (context: ThreadContext<ReactorInit>, ports: ReactorPorts, audit: OpenedAudit | undefined) {
+  constructor (
+    context: ThreadContext<ReactorInit>,
+    ports: ReactorPorts,
+    guard: Guard | undefined,
+    audit: OpenedAudit | undefined
+  ) {
     const { init, thread, threads } = context
     const { config } = init
     const { descriptors, disk, clock } = ports
@@ -169,6 +177,7 @@ class Reactor {
     const rows = metricRows(init.metrics)
     this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
     this.#logger = ports.log.logger
+    this.#guard = guard
     this.#openedAudit = audit
     this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
@@ -305,7 +314,9 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
-      isSecured: config.securityMode !== 'off',
+      policy: config.securityMode === 'off'
+        ? undefined
+        : { isEnforced: config.securityMode === 'on', superUsers: config.securitySuperUsers },
       audit: this.#audit,
       credits: new Credits({
         countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
@@ -327,6 +338,7 @@ class Reactor {
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {
       gateway,
+      guard: this.#guard,
       reader: this.#fetchReader(),
       http: this.#ports.http(this.#pages),
       metrics: this.#metrics,

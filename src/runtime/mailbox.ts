@@ -43,6 +43,11 @@ export class Mailbox<T> {
     return this.#count === 0 ? undefined : this.#items[this.#first]
   }
 
+  /** Returns a copy of the items, oldest first. */
+  toArray (): T[] {
+    return Array.from({ length: this.#count }, (_, i) => this.#items[(this.#first + i) & (this.#items.length - 1)]!)
+  }
+
   #grow (): boolean {
     const length = this.#items.length
     if (length === this.max) return false

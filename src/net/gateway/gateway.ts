@@ -36,6 +36,7 @@ import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MetadataCache } from './metadata-cache.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
+import { Rights, type RightsPolicy } from './rights.ts'
 import { SecurityCache } from './security-cache.ts'
 
 const resubscribeMs = 5
@@ -64,8 +65,8 @@ export interface GatewayOptions {
    */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
-  /** Whether `security.mode` is `migrate` or `on`. */
-  readonly isSecured?: boolean
+  /** Undefined if security is off. */
+  readonly policy?: RightsPolicy | undefined
   readonly audit?: Audit
 }
 
@@ -120,6 +121,8 @@ export class Gateway implements Actor {
   readonly metadata = new MetadataCache()
   /** The users, ACLs and quotas. Undefined if security is off. */
   readonly security: SecurityCache | undefined
+  /** Undefined if security is off. */
+  readonly rights: Rights | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -136,12 +139,13 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, incarnation, controller, groups, links, runtime, credits, isSecured, audit }: GatewayOptions) {
+  constructor ({ self, incarnation, controller, groups, links, runtime, credits, policy, audit }: GatewayOptions) {
     this.self = self
     this.controller = controller
     this.links = links
     this.audit = audit ?? noAudit
-    this.security = isSecured === true ? this.#makeSecurity() : undefined
+    this.security = policy && this.#makeSecurity()
+    this.rights = policy && new Rights(policy, this.security!, this.audit)
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits

@@ -70,6 +70,10 @@ export class ClientConnections {
     return this.#sessions.size
   }
 
+  get sessions (): Iterable<Session> {
+    return this.#sessions
+  }
+
   /** The number of requests in flight. */
   get openExchanges (): number {
     let count = 0

@@ -8,6 +8,7 @@
  * Frames are handled in place. When a handler returns, it must be done with the frame's bytes, or have handed them to
  * an actor that copies what it keeps.
  */
+import { assert } from '../../base/assert.ts'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { errorClass, ErrorCode } from '../../base/domain/error-code.ts'
 import type { TopicId } from '../../base/domain/ids.ts'
@@ -25,7 +26,7 @@ import { ClientConnections, type ConnectionOptions, type ConnectionParts } from 
 import type { FetchReader } from './fetch-reader.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/features.ts'
-import { routedApis, routes, type Handler } from './routes.ts'
+import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 
 export type KafkaServerOptions = RequestOptions & ConnectionOptions
@@ -45,19 +46,29 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   /** Counts produce and fetch requests. A stopping broker watches it to see whether clients still use this broker. */
   recordRequests = 0
 
+  readonly #routes: Routes
   readonly #http: HttpPort
   readonly #warnings: RateLimitedLogger
   readonly #frame = new Reader()
   #fetchSessionNext = 1
   #closing = false
 
-  constructor (options: KafkaServerOptions, parts: ConnectionParts & { reader: FetchReader, http: HttpPort }) {
+  constructor (
+    options: KafkaServerOptions,
+    parts: ConnectionParts & { reader: FetchReader, http: HttpPort, guard?: Guard | undefined }
+  ) {
     this.options = options
     this.gateway = parts.gateway
     this.metadata = parts.gateway.metadata
     this.reader = parts.reader
     this.metrics = parts.metrics
     this.connections = new ClientConnections(options, parts, this)
+    const { guard, gateway } = parts
+    assert((guard === undefined) === (gateway.rights === undefined), 'a secured server guards its handlers')
+    this.#routes = guard?.routes ?? routes
+    gateway.security?.onChange(({ acls }) => {
+      if (acls) guard!.reviewSessions(this.connections.sessions, this)
+    })
     this.#http = parts.http
     this.#warnings = new RateLimitedLogger(parts.logger)
   }
@@ -126,7 +137,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const header = readRequestHeader(frame)
     const { api, codec, apiVersion, correlationId } = header
     if (api === apis.apiVersions) return this.#respondWithVersions(session, header, frame)
-    const handler = api === undefined ? undefined : routes[api.name as keyof typeof routes] as Handler<any> | undefined
+    const handler = api === undefined ? undefined : this.#routes[api.name as keyof Routes] as Handler<any> | undefined
     if (api === undefined || handler === undefined) throw new ProtocolError(`API key ${header.apiKey} is not known`)
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
     session.clientId = header.clientId

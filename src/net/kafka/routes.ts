@@ -4,7 +4,7 @@
  */
 import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
-import type { Exchange } from './session.ts'
+import type { Exchange, Session } from './session.ts'
 import type { RequestContext } from './request-context.ts'
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
@@ -70,8 +70,18 @@ export type Handler<Name extends ApiName> = (
   context: RequestContext
 ) => boolean
 
+export type Routes = { readonly [Name in ApiName]?: Handler<Name> }
+
+/** What the server needs to enforce rights. It is loaded only if security is not off. */
+export interface Guard {
+  /** The handlers, each behind its rule. */
+  readonly routes: Routes
+  /** Called after the ACLs have changed. */
+  reviewSessions(sessions: Iterable<Session>, context: RequestContext): void
+}
+
 /** The server handles ApiVersions itself, because that request may come in an unsupported version. */
-export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
+export const routes: Routes = {
   produce: handleProduce,
   fetch: handleFetch,
   listOffsets: handleListOffsets,

@@ -105,7 +105,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     // Release the finished exchanges and abandon the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
       if (exchange.done) exchange.work?.release()
-      else exchange.work?.abandoned()
+      else if (!exchange.outlivesClient) exchange.work?.abandoned()
     }
   }
 
@@ -148,6 +148,11 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   get openExchanges (): number {
     return this.#exchanges.count
+  }
+
+  /** Returns the requests whose responses have not been sent. */
+  exchanges (): readonly Exchange[] {
+    return this.#exchanges.toArray()
   }
 
   /** Tells the oldest request, which the others wait behind, to stop waiting because the broker is stopping. */
@@ -207,6 +212,8 @@ export interface Work extends Lender {
   abandoned(): void
   /** Called when the broker is stopping: a request that is only waiting must respond now. */
   stopWaiting?(): void
+  /** Called when the client's rights may have changed: a long poll must respond with what it has. */
+  interrupt?(): void
 }
 
 /** One request of a client and its response. Responses are sent in request order, whatever order they complete in. */
@@ -225,6 +232,11 @@ export class Exchange {
   silent = false
   /** Set by a handler that needs to know how the exchange ends. */
   work: Work | undefined
+  /** Whether the request, or an entry of it, was denied. */
+  isDenied = false
+  /** Whether the request is completed even if the client disconnects, because the audit log needs its outcome. */
+  outlivesClient = false
+  #amend: ((response: unknown) => unknown) | undefined
 
   constructor (session: Session, api: AnyApi, version: number, correlationId: number, startedAt: number) {
     this.session = session
@@ -234,8 +246,21 @@ export class Exchange {
     this.startedAt = startedAt
   }
 
+  /** Passes the response through `change` once there is one. The change that is added last is applied first. */
+  amend<Response> (change: (response: Response) => unknown): void {
+    const later = this.#amend
+    this.#amend = response => later === undefined ? change(response as Response) : later(change(response as Response))
+  }
+
+  /** Completes the exchange with a response that denies the request. */
+  deny (response: unknown): void {
+    this.isDenied = true
+    this.respond(response)
+  }
+
   /** Completes the exchange with a response. */
   respond (response: unknown): void {
+    if (this.#amend !== undefined) response = this.#amend(response)
     if (this.session.connection.closed) {
       this.work?.release()
       return

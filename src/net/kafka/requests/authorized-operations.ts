@@ -1,32 +1,16 @@
 /**
- * The operations that a client may perform, as bits numbered by Kafka's AclOperation. RingMQ has no authorization, so
- * all operations of a resource type are allowed. Some clients hide the operations that they believe are forbidden.
+ * The operations on each type of resource, as bits. Handlers offer all of them, and with security the API's rule removes
+ * those that the client may not perform. Some clients hide the operations that they believe are forbidden.
  */
-const [read, write, create, remove, alter, describe, clusterAction, describeConfigs, alterConfigs, idempotentWrite] = [
-  3,
-  4,
-  5,
-  6,
-  7,
-  8,
-  9,
-  10,
-  11,
-  12
-] as const
+import { Operation } from '../../../base/domain/acl.ts'
+
+const { Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs } = Operation
 const bits = (...operations: readonly number[]): number =>
   operations.reduce((sum, operation) => sum | 1 << operation, 0)
 
-export const clusterOperations = bits(
-  create,
-  alter,
-  describe,
-  clusterAction,
-  describeConfigs,
-  alterConfigs,
-  idempotentWrite
-)
-export const topicOperations = bits(read, write, create, remove, alter, describe, describeConfigs, alterConfigs)
-export const groupOperations = bits(read, remove, describe, describeConfigs, alterConfigs)
+export const clusterOperations = bits(Create, Alter, Describe, DescribeConfigs, AlterConfigs) |
+  bits(Operation.ClusterAction, Operation.IdempotentWrite)
+export const topicOperations = bits(Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs)
+export const groupOperations = bits(Read, Delete, Describe, DescribeConfigs, AlterConfigs)
 /** The value for a client that did not request the authorized operations. */
 export const operationsNotRequested = -0x80000000

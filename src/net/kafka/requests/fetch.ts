@@ -111,7 +111,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   readonly #incremental: boolean
   readonly #bytesMin: number
   readonly #bytesMax: number
-  readonly #waitMs: number
+  #waitMs: number
   /** Whether the isolation level is read_committed, which excludes aborted and open transactions. */
   readonly #committedOnly: boolean
   /** The client's rack; '' if follower reads are disabled or the request names no rack. */
@@ -336,6 +336,11 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   abandoned (): void {
+    this.timeUp()
+  }
+
+  interrupt (): void {
+    this.#waitMs = 0
     this.timeUp()
   }
 

@@ -201,15 +201,13 @@ export function handleOffsetCommit (
 
 interface RequestedGroup {
   readonly groupId: string
-  readonly topics:
-    ReadonlyArray<{ readonly name: string, readonly topicId: string, readonly partitionIndexes: readonly number[] }> |
-    null
+  readonly topics: RequestOf<typeof offsetFetch>['groups'][number]['topics']
 }
 
 /**
  * Removes duplicate groups, topics and partitions. If any entry of a group requests all topics, the result does too.
  */
-function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
+export function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
     groupId: same[0]!.groupId,
     topics: same.some(({ topics }) => topics === null) ? null : same.flatMap(({ topics }) => topics!)

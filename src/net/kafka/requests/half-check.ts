@@ -143,6 +143,10 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
     this.timeUp()
   }
 
+  interrupt (): void {
+    this.timeUp()
+  }
+
   release (): void {}
 
   #settle (): void {

@@ -19,6 +19,7 @@ import { topicDefaults } from './topic-defaults.ts'
 
 type MetadataRequest = RequestOf<typeof metadata>
 type MetadataResponse = ResponseOf<typeof metadata>
+type NamedTopic = NonNullable<MetadataRequest['topics']>[number]
 type MetadataTopic = MetadataResponse['topics'][number]
 type PagedRequest = RequestOf<typeof describeTopicPartitions>
 type PagedResponse = ResponseOf<typeof describeTopicPartitions>
@@ -73,7 +74,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
   return true
 }
 
-function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, context: RequestContext): string[] {
+export function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, context: RequestContext): string[] {
   if (topics === null || !allowAutoTopicCreation || !context.options.autoCreateTopics || !context.metadata.ready) {
     return []
   }
@@ -82,6 +83,10 @@ function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, con
     internalTopic(name) === undefined
   return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
 }
+
+/** Java's admin client sends an empty name with an id. */
+const byIdIfUnnamed = (topic: NamedTopic): NamedTopic =>
+  topic.name === '' && topic.topicId !== zeroUuid ? { ...topic, name: null } : topic
 
 function describe (exchange: Exchange, request: MetadataRequest, context: RequestContext): MetadataResponse {
   const { topics } = request
@@ -93,22 +98,23 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
-    : distinctBy(topics, ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`).map(
-      ({ name, topicId }) => {
-        const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
-        if (image !== undefined) {
-          return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
+    : distinctBy(topics.map(byIdIfUnnamed), ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`)
+      .map(
+        ({ name, topicId }) => {
+          const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
+          if (image !== undefined) {
+            return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
+          }
+          const errorCode = name === null
+            ? ErrorCode.UNKNOWN_TOPIC_ID
+            : topicNameProblem(name) !== undefined
+            ? ErrorCode.INVALID_TOPIC_EXCEPTION
+            : context.metadata.ready
+            ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            : ErrorCode.LEADER_NOT_AVAILABLE
+          return { errorCode, name, topicId, partitions: [] }
         }
-        const errorCode = name === null
-          ? ErrorCode.UNKNOWN_TOPIC_ID
-          : topicNameProblem(name) !== undefined
-          ? ErrorCode.INVALID_TOPIC_EXCEPTION
-          : context.metadata.ready
-          ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-          : ErrorCode.LEADER_NOT_AVAILABLE
-        return { errorCode, name, topicId, partitions: [] }
-      }
-    )
+      )
   return {
     brokers: [...liveBrokers(context, listener), ...threads?.nodes(context.metadata, listener) ?? []],
     clusterId: context.options.broker.clusterId,

@@ -1,0 +1,54 @@
+/** Records administrative changes in the audit log, each with its outcome. Denied entries never get this far. */
+import { resourceText } from '../../../base/domain/acl.ts'
+import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import type { ApiName } from '../../../protocol/apis.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Resource } from './needs.ts'
+import type { Request, Response, Rule } from './rule.ts'
+
+export interface Change {
+  /** The name of the response's row that has the outcome. */
+  readonly name: string
+  readonly resource: string
+  readonly detail?: string | undefined
+}
+
+/** A response, or one of its rows. */
+interface Outcome {
+  readonly errorCode?: number | undefined
+  readonly partitions?: readonly Outcome[] | undefined
+}
+
+export function changeOf ({ type }: Resource<never>, name: string, detail?: string): Change {
+  return { name, resource: resourceText(type, name), detail }
+}
+
+/** @param rowsOf  returns the rows of the response, unless it has only one error for all changes */
+export function audited<Name extends ApiName> (
+  changesOf: (request: Request<Name>, context: RequestContext) => readonly Change[],
+  rowsOf?: (response: Response<Name>, context: RequestContext) => ReadonlyArray<Outcome & { name?: string | null }>
+): Rule<Name> {
+  return next => (exchange, request, context) => {
+    const isTrial = (request as { validateOnly?: boolean }).validateOnly === true
+    const changes = isTrial ? [] : changesOf(request, context)
+    if (changes.length > 0) {
+      // Otherwise a client could keep a change out of the audit log by disconnecting before the response.
+      exchange.outlivesClient = true
+      exchange.amend((response: Response<Name>) => {
+        const errors = new Map<string | null | undefined, number>()
+        for (const row of rowsOf?.(response, context) ?? []) errors.set(row.name, errors.get(row.name) || errorOf(row))
+        for (const { name, resource, detail } of changes) {
+          const errorCode = errorOf(response as Outcome) || errors.get(name)
+          const failure = errorCode ? errorName(errorCode) : undefined
+          context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, failure })
+        }
+        return response
+      })
+    }
+    return next(exchange, request, context)
+  }
+}
+
+function errorOf ({ errorCode, partitions }: Outcome): number {
+  return errorCode || (partitions?.find(partition => partition.errorCode)?.errorCode ?? ErrorCode.NONE)
+}

@@ -1,0 +1,98 @@
+/** The rules for the APIs that describe and change the brokers, the placement of replicas, users, ACLs and quotas. */
+import { clusterResource, Operation } from '../../../base/domain/acl.ts'
+import { withClusterOperations } from './authorized-operations.ts'
+import { audited, type Change, changeOf } from './changes.ts'
+import { cluster, needs, topic } from './needs.ts'
+import { deniedTopics } from './partition-rows.ts'
+import { amended, chain, type Rules, whole } from './rule.ts'
+
+const { Alter, Describe, DescribeConfigs, AlterConfigs } = Operation
+
+const describes = needs(Describe, cluster)
+const alters = needs(Alter, cluster)
+const altersSecurity = needs(Alter, cluster, 'allowsStrictly')
+
+const clusterChange = (detail: string): Change[] => [changeOf(cluster, clusterResource, detail)]
+
+type ClusterApi =
+  'describeCluster' |
+  'describeQuorum' |
+  'describeLogDirs' |
+  'clusterStatus' |
+  'drainBroker' |
+  'unregisterBroker' |
+  'updateFeatures' |
+  `${'alter' | 'list'}PartitionReassignments` |
+  'electLeaders' |
+  `${'describe' | 'create' | 'delete'}Acls` |
+  `${'describe' | 'alter'}${'UserScramCredentials' | 'ClientQuotas'}`
+
+export const clusterRules: Rules<ClusterApi> = {
+  describeCluster: amended(withClusterOperations),
+  describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
+  describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
+  clusterStatus: whole(describes, denial => ({ ...denial, clusterId: '' })),
+  drainBroker: chain(
+    whole(alters, denial => denial),
+    audited(({ brokerId, drain }) => clusterChange(`${drain ? 'drain' : 'stop draining'} broker ${brokerId}`))
+  ),
+  unregisterBroker: chain(
+    whole(alters, denial => denial),
+    audited(({ brokerId }) => clusterChange(`remove broker ${brokerId}`))
+  ),
+  updateFeatures: chain(
+    whole(alters, denial => denial),
+    audited(
+      ({ features }) =>
+        features.map(({ name, maxVersionLevel }) => ({ ...clusterChange(`${name}=${maxVersionLevel}`)[0]!, name })),
+      ({ results = [] }) => results
+    )
+  ),
+  listPartitionReassignments: whole(describes, (denial, { topics }) => ({
+    ...denial,
+    topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map(index => ({ index, replicas: [], addingReplicas: [], removingReplicas: [] }))
+    }))
+  })),
+  alterPartitionReassignments: chain(
+    whole(alters, (denial, request) => ({ ...denial, ...deniedTopics(denial, request) })),
+    audited(
+      ({ topics }) =>
+        topics.map(({ name, partitions }) =>
+          changeOf(
+            topic,
+            name,
+            partitions.map(({ index, replicas }) => `${index} to ${replicas ?? 'cancel'}`).join('; ')
+          )
+        ),
+      ({ topics }) => topics
+    )
+  ),
+  electLeaders: chain(
+    whole(alters, (denial, request) => ({ ...denial, ...deniedTopics(denial, request) })),
+    audited(
+      ({ topics, electionType }) => {
+        const detail = electionType === 0 ? 'preferred leaders' : 'unclean election'
+        return topics?.map(({ name }) => changeOf(topic, name, detail)) ?? clusterChange(detail)
+      },
+      ({ topics }) => topics
+    )
+  ),
+
+  // The handlers of these APIs record their changes themselves.
+  describeAcls: whole(describes, denial => denial),
+  createAcls: whole(altersSecurity, (denial, { creations }) => ({ results: creations.map(() => denial) })),
+  deleteAcls: whole(altersSecurity, (denial, { filters }) => ({ results: filters.map(() => denial) })),
+  describeUserScramCredentials: whole(describes, (denial, { users }) => ({
+    ...denial,
+    results: users?.map(({ name }) => ({ user: name, ...denial }))
+  })),
+  alterUserScramCredentials: whole(altersSecurity, (denial, { deletions, upsertions }) => ({
+    results: Array.from(new Set([...deletions, ...upsertions].map(({ name }) => name)), user => ({ user, ...denial }))
+  })),
+  describeClientQuotas: whole(needs(DescribeConfigs, cluster), denial => denial),
+  alterClientQuotas: whole(needs(AlterConfigs, cluster, 'allowsStrictly'), (denial, { entries }) => ({
+    entries: entries.map(({ entity }) => ({ entity, ...denial }))
+  }))
+}

@@ -1,0 +1,73 @@
+/** The rules for the APIs that describe and change settings. */
+import { Operation } from '../../../base/domain/acl.ts'
+import { topicSettings } from '../../../base/config/topic-config.ts'
+import { configResource } from '../requests/config-resources.ts'
+import { audited, type Change } from './changes.ts'
+import { cluster, depending, group, named, type Need, needs, topic } from './needs.ts'
+import { chain, each, type Rules, whole } from './rule.ts'
+
+const { DescribeConfigs, AlterConfigs } = Operation
+
+interface Configured {
+  readonly resourceType: number
+  readonly resourceName: string
+}
+
+interface Altered extends Configured {
+  readonly configs: ReadonlyArray<{ readonly name: string, readonly value: string | null }>
+}
+
+/** Everything but topics and groups belongs to the cluster. */
+function configures (operation: Operation): Need<Configured> {
+  const nameOf = ({ resourceName }: Configured): string => resourceName
+  const byType = new Map<number, Need<Configured>>([
+    [configResource.topic, needs(operation, named(topic, nameOf))],
+    [configResource.group, needs(operation, named(group, nameOf))]
+  ])
+  const other = needs(operation, cluster)
+  return depending(({ resourceType }) => byType.get(resourceType) ?? other)
+}
+
+const typeNames = new Map<number, string>([
+  [configResource.topic, 'Topic'],
+  [configResource.broker, 'Broker'],
+  [configResource.brokerLogger, 'BrokerLogger'],
+  [configResource.group, 'Group']
+])
+const textOf = ({ resourceType, resourceName }: Configured): string =>
+  `${typeNames.get(resourceType) ?? resourceType}:${resourceName}`
+
+/** Only the values of topic settings are recorded: a tool may try to set one of Kafka's passwords on a broker. */
+function changesOf ({ resources }: { readonly resources: readonly Altered[] }): Change[] {
+  return resources.map(resource => ({
+    name: textOf(resource),
+    resource: textOf(resource),
+    detail: resource.configs.map(({ name, value }) =>
+      value !== null && topicSettings.some(setting => setting.name === name) ? `${name}=${value}` : name
+    ).join(', ')
+  }))
+}
+
+const outcomesOf = (
+  { resources }: { readonly resources: ReadonlyArray<Configured & { errorCode: number }> }
+): Array<{ name: string, errorCode: number }> => resources.map(row => ({ name: textOf(row), errorCode: row.errorCode }))
+
+type ConfigApi = 'describeConfigs' | 'alterConfigs' | 'incrementalAlterConfigs' | 'listConfigResources'
+
+export const configRules: Rules<ConfigApi> = {
+  describeConfigs: each(
+    'resources',
+    'results',
+    configures(DescribeConfigs),
+    (resource, denial) => ({ ...resource, ...denial, configs: [] })
+  ),
+  alterConfigs: chain(
+    each('resources', 'resources', configures(AlterConfigs), (resource, denial) => ({ ...resource, ...denial })),
+    audited(changesOf, outcomesOf)
+  ),
+  incrementalAlterConfigs: chain(
+    each('resources', 'resources', configures(AlterConfigs), (resource, denial) => ({ ...resource, ...denial })),
+    audited(changesOf, outcomesOf)
+  ),
+  listConfigResources: whole(needs(DescribeConfigs, cluster), denial => ({ ...denial, configResources: [] }))
+}

@@ -1,0 +1,166 @@
+/** The rules for the APIs of consumer groups and their offsets. */
+import { Operation } from '../../../base/domain/acl.ts'
+import type { RequestContext } from '../request-context.ts'
+import { distinctGroups } from '../requests/groups.ts'
+import type { Exchange } from '../session.ts'
+import { allowedOperations } from './authorized-operations.ts'
+import { audited, changeOf } from './changes.ts'
+import { cluster, type Denial, group, named, type Need, needs, shows, topic, transaction } from './needs.ts'
+import { deniedTopic, deniedTopics, eachTopic, type RequestedTopic } from './partition-rows.ts'
+import {
+  amended,
+  branch,
+  chain,
+  each,
+  listing,
+  type Request,
+  type Response,
+  type Rule,
+  type Rules,
+  sift,
+  whole
+} from './rule.ts'
+
+const { Read, Delete, Describe, ClusterAction } = Operation
+
+const itself = (name: string): string => name
+const readsGroup = needs(Read, group)
+const readsTopic = needs(Read, topic)
+const describesGroup = needs(Describe, group)
+const describesTopic = needs(Describe, topic)
+const showsTopic = shows(Describe, topic)
+const showsGroup = shows(Describe, group)
+const showsAllGroups = shows(Describe, cluster)
+
+/** The need for one coordinator key, by the key's type. Other types belong to brokers. */
+const findsByType: ReadonlyArray<Need<string>> = [group, transaction].map(type => needs(Describe, named(type, itself)))
+const findsOther = needs(ClusterAction, cluster)
+const noCoordinator = { nodeId: -1, host: '', port: -1 }
+
+const findsOne: Need<Request<'findCoordinator'>> = (exchange, { keyType, key }, context) =>
+  (findsByType[keyType] ?? findsOther)(exchange, key, context)
+const findsEach = (need: Need<string>): Rule<'findCoordinator'> =>
+  each('coordinatorKeys', 'coordinators', need, (key, denial) => ({ key, ...denial, ...noCoordinator }))
+
+const noOffset = { committedOffset: -1, metadata: '' }
+const deniedOffsets = (entry: RequestedTopic, denial: Denial): FetchedTopic => deniedTopic(entry, denial, noOffset)
+
+type FetchedTopic = NonNullable<Response<'offsetFetch'>['topics']>[number]
+
+/** The topics that one group is asked about, and the way to complete the handler's rows for them. */
+interface CheckedTopics<Topic> {
+  readonly topics: Topic[] | null
+  complete(rows: readonly FetchedTopic[]): readonly FetchedTopic[]
+}
+
+/** @param topics  null for all topics in which the group has offsets */
+function checkTopics<Topic extends RequestedTopic> (
+  exchange: Exchange,
+  topics: Topic[] | null,
+  context: RequestContext
+): CheckedTopics<Topic> {
+  if (topics === null) return { topics, complete: rows => rows.filter(row => showsTopic(exchange, row, context)) }
+  const sifted = sift<Topic>(exchange, topics, describesTopic, context)
+  return { topics: sifted?.allowed ?? topics, complete: rows => sifted?.merge(rows, deniedOffsets) ?? rows }
+}
+
+/** Up to version 7. Version 1 has no error for the group, so each partition carries it. */
+const fetchesOneGroup: Rule<'offsetFetch'> = chain(
+  whole(describesGroup, (denial, { topics }, { version }) => ({
+    ...denial,
+    topics: version < 2 ? topics!.map(entry => deniedOffsets(entry, denial)) : []
+  })),
+  next => (exchange, request, context) => {
+    const { topics, complete } = checkTopics(exchange, request.topics, context)
+    exchange.amend((response: Response<'offsetFetch'>) => ({ ...response, topics: complete(response.topics!) }))
+    return next(exchange, { ...request, topics }, context)
+  }
+)
+
+const fetchesGroups: Rule<'offsetFetch'> = chain(
+  each('groups', 'groups', describesGroup, ({ groupId }, denial) => ({ groupId, ...denial, topics: [] })),
+  next => (exchange, request, context) => {
+    // The handler responds once to a group that is named several times, so its entries are checked as one.
+    const checked = new Map(
+      distinctGroups(request.groups).map(({ groupId, topics }) => [
+        groupId,
+        checkTopics(exchange, topics, context)
+      ])
+    )
+    exchange.amend(({ groups }: Response<'offsetFetch'>) => ({
+      groups: groups!.map(row => ({ ...row, topics: checked.get(row.groupId)!.complete(row.topics as FetchedTopic[]) }))
+    }))
+    const groups = Array.from(checked, ([groupId, { topics }]) => ({
+      groupId,
+      topics,
+      memberId: null,
+      memberEpoch: -1
+    }))
+    return next(exchange, { ...request, groups }, context)
+  }
+)
+
+type GroupApi =
+  'findCoordinator' |
+  'heartbeat' |
+  `${'join' | 'sync' | 'leave'}Group` |
+  `offset${'Commit' | 'Fetch' | 'Delete'}` |
+  `${'describe' | 'list' | 'delete'}Groups`
+
+export const groupRules: Rules<GroupApi> = {
+  findCoordinator: branch(
+    (_, version) => version < 4,
+    whole(findsOne, denial => denial),
+    next => {
+      const [byType, other] = [findsByType.map(need => findsEach(need)(next)), findsEach(findsOther)(next)]
+      return (exchange, request, context) => (byType[request.keyType] ?? other)(exchange, request, context)
+    }
+  ),
+  joinGroup: whole(readsGroup, (denial, _, { version }) => ({
+    ...denial,
+    protocolName: version >= 7 ? null : '',
+    leader: '',
+    memberId: '',
+    members: []
+  })),
+  syncGroup: whole(readsGroup, denial => ({ ...denial, assignment: new Uint8Array(0) })),
+  heartbeat: whole(readsGroup, denial => denial),
+  leaveGroup: whole(readsGroup, denial => denial),
+  offsetCommit: chain(whole(readsGroup, (denial, request) => deniedTopics(denial, request)), eachTopic(readsTopic, {})),
+  offsetFetch: branch((_, version) => version < 8, fetchesOneGroup, fetchesGroups),
+  offsetDelete: chain(
+    whole(needs(Delete, group), denial => ({ ...denial, topics: [] })),
+    eachTopic(readsTopic, {}),
+    audited(
+      ({ groupId, topics }) => topics.map(({ name }) => ({ ...changeOf(group, groupId, `offsets in ${name}`), name })),
+      ({ topics }) => topics
+    )
+  ),
+  describeGroups: chain(
+    each('groups', 'groups', needs(Describe, named(group, itself)), (groupId, denial) => ({
+      groupId,
+      ...denial,
+      groupState: '',
+      protocolType: '',
+      protocolData: '',
+      members: []
+    })),
+    amended(({ groups }, exchange, context) => ({
+      groups: groups.map(row => ({
+        ...row,
+        authorizedOperations: allowedOperations(row.authorizedOperations, group, row, exchange, context)
+      }))
+    }))
+  ),
+  listGroups: listing(
+    'groups',
+    (exchange, row, context) => showsAllGroups(exchange, row, context) || showsGroup(exchange, row, context)
+  ),
+  deleteGroups: chain(
+    each('groupNames', 'results', needs(Delete, named(group, itself)), (groupId, denial) => ({ groupId, ...denial })),
+    audited(
+      ({ groupNames }) => groupNames.map(name => changeOf(group, name)),
+      ({ results }) => results.map(({ groupId, errorCode }) => ({ name: groupId, errorCode }))
+    )
+  )
+}

@@ -1,0 +1,131 @@
+/**
+ * The rights that a request, or one entry of it, needs.
+ *
+ * ```
+ *  unless(holds(Create, cluster), needs(Create, topic))
+ * ```
+ * Needs are built once, when the rules are loaded, and checking one that is met allocates nothing.
+ */
+import { clusterResource, nameIn, Operation, ResourceType } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { zeroUuid } from '../../../protocol/schema.ts'
+import type { Rights } from '../../gateway/rights.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Exchange } from '../session.ts'
+
+/** The error fields of a response or of one of its rows. */
+export interface Denial {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+/** Returns undefined if the request may go on. */
+export type Need<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => Denial | undefined
+export type Condition<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => boolean
+
+/** A type of resource, and how a request names one. */
+export interface Resource<Subject> {
+  readonly type: ResourceType
+  readonly errorCode: ErrorCode
+  /** Returns undefined for a topic id that this thread does not know. */
+  readonly nameOf: (subject: Subject, context: RequestContext) => string | undefined
+}
+
+export interface NamedTopic {
+  readonly name?: string | null | undefined
+  readonly topicId?: string | undefined
+}
+
+export const cluster: Resource<unknown> = {
+  type: ResourceType.Cluster,
+  errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  nameOf: () => clusterResource
+}
+
+/** A name takes precedence over an id, as in `MetadataCache.find`, so that rule and handler mean the same topic. */
+export const topic: Resource<NamedTopic> = {
+  type: ResourceType.Topic,
+  errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  nameOf: ({ name, topicId = zeroUuid }, { metadata }) =>
+    name || (topicId === zeroUuid ? '' : metadata.byId(topicId)?.name)
+}
+
+export const group: Resource<{ readonly groupId: string }> = {
+  type: ResourceType.Group,
+  errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  nameOf: ({ groupId }) => groupId
+}
+
+export const transaction: Resource<{ readonly transactionalId: string | null }> = {
+  type: ResourceType.TransactionalId,
+  errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+  nameOf: ({ transactionalId }) => transactionalId ?? ''
+}
+
+/** Returns the same type of resource for requests that have its name in another field. */
+export function named<Subject> (resource: Resource<never>, nameOf: (subject: Subject) => string): Resource<Subject> {
+  return { ...resource, nameOf }
+}
+
+/** Rules are applied only if security is not off, and then the gateway has rights. */
+export const rightsOf = ({ gateway }: RequestContext): Rights => gateway.rights!
+
+/**
+ * The rights on an unknown id cannot be checked, and the topic may appear before the handler is done. This error is
+ * retriable, whereas an authorization error from a broker that lags would end the application.
+ */
+const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'no topic has this id' }
+
+/** The message names no resource, because a client that sent a topic's id must not learn its name. */
+export function denialOf (operation: Operation, { type, errorCode }: Resource<never>): Denial {
+  const right = `${nameIn(Operation, operation)} on this ${nameIn(ResourceType, type)}`
+  return { errorCode, errorMessage: `denied: an ACL must allow ${right}` }
+}
+
+/** @param check  `allowsStrictly` for a right that the mode `migrate` enforces too */
+export function needs<Subject> (
+  operation: Operation,
+  resource: Resource<Subject>,
+  check: 'allows' | 'allowsStrictly' = 'allows'
+): Need<Subject> {
+  const denial = denialOf(operation, resource)
+  const { type, nameOf } = resource
+  return ({ session: { caller }, api }, subject, context) => {
+    const rights = rightsOf(context)
+    const name = nameOf(subject, context)
+    if (name === undefined) return rights.restricts(caller) ? unknownId : undefined
+    return rights[check](caller, api.name, operation, type, name) ? undefined : denial
+  }
+}
+
+/** For a right that makes another one unnecessary. Its absence is no denial, so the audit log does not record it. */
+export function holds<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
+  return ({ session }, subject, context) => {
+    const name = nameOf(subject, context)
+    return name !== undefined && rightsOf(context).holds(session.caller, operation, type, name)
+  }
+}
+
+/** For the rows and fields of a response that only some clients may see. */
+export function shows<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
+  return ({ session: { caller } }, subject, context) => {
+    const rights = rightsOf(context)
+    const name = nameOf(subject, context)
+    return name === undefined ? !rights.restricts(caller) : rights.shows(caller, operation, type, name)
+  }
+}
+
+export function unless<Subject> (isExempt: Condition<Subject>, need: Need<Subject>): Need<Subject> {
+  return (exchange, subject, context) =>
+    isExempt(exchange, subject, context) ? undefined : need(exchange, subject, context)
+}
+
+/** If both are missing, the client gets the error of the first. */
+export function both<First, Second> (first: Need<First>, second: Need<Second>): Need<First & Second> {
+  return (exchange, subject, context) => first(exchange, subject, context) ?? second(exchange, subject, context)
+}
+
+/** For subjects whose other fields decide which right they need. */
+export function depending<Subject> (needOf: (subject: Subject) => Need<Subject>): Need<Subject> {
+  return (exchange, subject, context) => needOf(subject)(exchange, subject, context)
+}

@@ -1,0 +1,124 @@
+/** The rules for the APIs that write and read the records of partitions. */
+import { Operation } from '../../../base/domain/acl.ts'
+import { audited, changeOf } from './changes.ts'
+import {
+  cluster,
+  depending,
+  holds,
+  named,
+  type NamedTopic,
+  type Need,
+  needs,
+  topic,
+  transaction,
+  unless
+} from './needs.ts'
+import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
+import { branch, chain, each, type Request, type Rule, type Rules, whole } from './rule.ts'
+
+const { Read, Write, Delete, Describe, ClusterAction } = Operation
+
+const reads = needs(Read, topic)
+const writes = needs(Write, topic)
+const describes = needs(Describe, topic)
+
+const notProduced = { baseOffset: -1 }
+const notFetched = { highWatermark: -1, abortedTransactions: [], records: new Uint8Array(0) }
+
+/** The APIs that wait for records, with what each of their topics needs and the fields of a denied partition. */
+export const longPolls: Readonly<Record<string, { readonly need: Need<NamedTopic>, readonly fields: object }>> = {
+  fetch: { need: reads, fields: notFetched },
+  halfCheck: { need: writes, fields: {} }
+}
+
+/** With acks=0 there is no response, so closing the connection is the only way to signal a denial. */
+const closesIfUnacknowledged: Rule<'produce'> = next => (exchange, request, context) => {
+  if (!next(exchange, request, context)) return false
+  if (exchange.isDenied && request.acks === 0) {
+    exchange.pass()
+    exchange.session.end('a batch with acks=0 was denied')
+  }
+  return true
+}
+
+/**
+ * An incremental fetch names only the partitions that changed, so a session must hold nothing but allowed partitions,
+ * and the client must not believe that it holds more. A full fetch with a denied partition therefore gets no session.
+ * An incremental one finds none, which makes the client send a full fetch.
+ */
+const guardsSession: Rule<'fetch'> = next => {
+  const checked = eachTopic<'fetch'>(reads, notFetched)((exchange, request, context) => {
+    if (!exchange.isDenied) return next(exchange, request, context)
+    exchange.session.fetchSession = undefined
+    return next(exchange, request.sessionEpoch === 0 ? { ...request, sessionEpoch: -1 } : request, context)
+  })
+  return (exchange, request, context) => {
+    const isTaken = checked(exchange, request, context)
+    if (exchange.isDenied) exchange.session.fetchSession = undefined
+    return isTaken
+  }
+}
+
+const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <= 0
+/** A check-back returns the bodies of a producer group's messages, so the group is protected like a transaction. */
+const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
+
+type RecordApi =
+  'produce' |
+  'fetch' |
+  'listOffsets' |
+  'offsetForLeaderEpoch' |
+  'deleteRecords' |
+  'describeProducers' |
+  `delayed${'Produce' | 'Query' | 'Cancel' | 'Reschedule' | 'List'}` |
+  `half${'Prepare' | 'Commit' | 'Rollback' | 'Check' | 'State'}` |
+  `ordered${'Produce' | 'Slots'}`
+
+export const recordRules: Rules<RecordApi> = {
+  produce: chain(
+    closesIfUnacknowledged,
+    whole(
+      unless((_, { transactionalId }) => transactionalId === null, needs(Write, transaction)),
+      (denial, request) => deniedTopics<typeof notProduced>(denial, request, notProduced)
+    ),
+    eachTopic(writes, notProduced)
+  ),
+  fetch: guardsSession,
+  listOffsets: eachTopic(describes, {}),
+  offsetForLeaderEpoch: eachTopic(unless(holds(ClusterAction, cluster), describes), {}),
+  describeProducers: eachTopic(reads, { activeProducers: [] }),
+  deleteRecords: chain(
+    eachTopic(needs(Delete, topic), { lowWatermark: -1 }),
+    audited(
+      ({ topics }) =>
+        topics.map(({ name, partitions }) =>
+          changeOf(topic, name, partitions.map(({ index, offset }) => `${index} below ${offset}`).join(', '))
+        ),
+      ({ topics }) => topics
+    )
+  ),
+
+  delayedProduce: eachTopic(writes, {}),
+  delayedQuery: eachTopic(unless(holds(Write, topic), reads), {}),
+  delayedCancel: eachTopic(writes, {}),
+  delayedReschedule: eachTopic(writes, {}),
+  delayedList: branch(isTotalsOnly, eachTopic(describes, {}), eachTopic(reads, {})),
+
+  halfPrepare: eachTopic(writes, {}),
+  halfCommit: eachTopic(writes, {}),
+  halfRollback: eachTopic(writes, {}),
+  halfCheck: chain(
+    whole(needs(Write, producerGroup), (denial, request) => deniedTopics(denial, request)),
+    eachTopic(writes, {})
+  ),
+  halfState: branch(isTotalsOnly, eachTopic(describes, {}), eachTopic(reads, {})),
+
+  orderedProduce: each(
+    'topics',
+    'topics',
+    writes,
+    ({ name, topicId, groups }, denial) => deniedTopic({ name, topicId, partitions: groups.map(() => -1) }, denial)
+  ),
+  // A request for the whole table assigns no slots.
+  orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial)
+}

@@ -1,0 +1,146 @@
+/**
+ * The parts that rules are built from. A rule wraps the handler of an API, so the handler sees only what is allowed.
+ *
+ * ```
+ *  request --> whole: deny all of it --> each: remove denied entries --> handler
+ *  response <------------------------------- add their errors <-- amended, listing: hide what may not be seen
+ * ```
+ * `whole` and `each` pass on an allowed request as it is, without allocating.
+ */
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
+import type { ApiName, Apis } from '../../../protocol/apis.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Handler } from '../routes.ts'
+import type { Exchange } from '../session.ts'
+import type { Condition, Denial, Need } from './needs.ts'
+
+export type Request<Name extends ApiName> = RequestOf<Apis[Name]>
+export type Response<Name extends ApiName> = ResponseOf<Apis[Name]>
+/** The type of the elements of the list in field `Key`. */
+export type Element<Fields, Key extends keyof Fields> = NonNullable<Fields[Key]> extends ReadonlyArray<infer T> ? T
+  : never
+
+export type Rule<Name extends ApiName> = (next: Handler<Name>) => Handler<Name>
+export type Rules<Names extends ApiName> = { readonly [Name in Names]: Rule<Name> }
+
+/** Applies rules in order. The first one is the last to see the response. */
+export function chain<Name extends ApiName> (...rules: ReadonlyArray<Rule<NoInfer<Name>>>): Rule<Name> {
+  return handler => rules.reduceRight((next, rule) => rule(next), handler)
+}
+
+/** Denies the whole request if the need is not met. */
+export function whole<Name extends ApiName> (
+  need: Need<Request<NoInfer<Name>>>,
+  responseOf: (denial: Denial, request: Request<Name>, exchange: Exchange) => Response<NoInfer<Name>>
+): Rule<Name> {
+  return next => (exchange, request, context) => {
+    const denial = need(exchange, request, context)
+    if (denial === undefined) return next(exchange, request, context)
+    context.countError(denial.errorCode)
+    exchange.deny(responseOf(denial, request, exchange))
+    return true
+  }
+}
+
+/**
+ * Removes the entries of the request's list `from` that do not meet the need, and adds a row for each to the response's
+ * list `to`. The handler is not called if no entry is left, because an empty list can mean all resources.
+ */
+export function each<Name extends ApiName, From extends keyof Request<Name>, To extends keyof Response<Name>> (
+  from: From,
+  to: To,
+  need: Need<Element<Request<Name>, From>>,
+  rowOf: (entry: Element<Request<Name>, From>, denial: Denial) => Element<Response<Name>, To>
+): Rule<Name> {
+  type Rows = ReadonlyArray<Element<Response<Name>, To>>
+  return next => (exchange, request, context) => {
+    const sifted = sift(exchange, request[from] as Array<Element<Request<Name>, From>>, need, context)
+    if (sifted === undefined) return next(exchange, request, context)
+    if (sifted.allowed.length === 0) {
+      exchange.deny({ errorCode: ErrorCode.NONE, [to]: sifted.merge([], rowOf) })
+      return true
+    }
+    exchange.isDenied = true
+    exchange.amend((response: Response<Name>) => ({ ...response, [to]: sifted.merge(response[to] as Rows, rowOf) }))
+    return next(exchange, { ...request, [from]: sifted.allowed }, context)
+  }
+}
+
+/** Changes the response for clients whom the ACLs restrict. */
+export function amended<Name extends ApiName> (
+  change: (response: Response<Name>, exchange: Exchange, context: RequestContext) => Response<NoInfer<Name>>
+): Rule<Name> {
+  return next => (exchange, request, context) => {
+    if (context.gateway.rights!.restricts(exchange.session.caller)) {
+      exchange.amend((response: Response<Name>) => change(response, exchange, context))
+    }
+    return next(exchange, request, context)
+  }
+}
+
+/** Removes the rows that the client may not see from the response's list `key`. */
+export function listing<Name extends ApiName, Key extends keyof Response<Name>> (
+  key: Key,
+  isShown: Condition<Element<Response<Name>, Key>>
+): Rule<Name> {
+  return amended<Name>((response, exchange, context) => ({
+    ...response,
+    [key]: (response[key] as Array<Element<Response<Name>, Key>>).filter(row => isShown(exchange, row, context))
+  }))
+}
+
+/** Applies one of two rules. */
+export function branch<Name extends ApiName> (
+  isFirst: (request: Request<Name>, version: number) => boolean,
+  first: Rule<Name>,
+  second: Rule<Name>
+): Rule<Name> {
+  return next => {
+    const [ifSo, ifNot] = [first(next), second(next)]
+    return (exchange, request, context) =>
+      (isFirst(request, exchange.version) ? ifSo : ifNot)(exchange, request, context)
+  }
+}
+
+/** The entries of a request, of which at least one is denied. */
+export interface Sifted<Entry> {
+  readonly allowed: Entry[]
+  /** Inserts a row for each denied entry among the rows of the allowed ones, at the entry's place in the request. */
+  merge<Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row): Row[]
+}
+
+/** Returns undefined if all entries meet the need. */
+export function sift<Entry> (
+  exchange: Exchange,
+  entries: readonly Entry[],
+  need: Need<Entry>,
+  context: RequestContext
+): Sifted<Entry> | undefined {
+  let denials: Map<number, Denial> | undefined
+  for (let i = 0; i < entries.length; i++) {
+    const denial = need(exchange, entries[i]!, context)
+    if (denial === undefined) continue
+    context.countError(denial.errorCode)
+    denials ??= new Map()
+    denials.set(i, denial)
+  }
+  return denials === undefined ? undefined : siftedBy(entries, denials)
+}
+
+/** @param denials  by the index of the entry, ascending */
+function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number, Denial>): Sifted<Entry> {
+  return {
+    allowed: entries.filter((_, i) => !denials.has(i)),
+    merge: <Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row) => {
+      const merged: Row[] = []
+      let taken = 0
+      for (const [i, denial] of denials) {
+        // There are fewer rows than entries if the handler has merged duplicates.
+        while (merged.length < i && taken < rows.length) merged.push(rows[taken++]!)
+        merged.push(rowOf(entries[i]!, denial))
+      }
+      return merged.concat(rows.slice(taken))
+    }
+  }
+}

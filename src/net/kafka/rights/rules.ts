@@ -1,0 +1,40 @@
+/**
+ * The rule of every API. A handler checks no rights, so it cannot forget to, and an API without a rule does not
+ * compile. Kafka's APIs need the same rights and get the same errors as in Kafka.
+ *
+ * Source: KafkaApis, ControllerApis and AuthHelper of Apache Kafka 4.3.
+ */
+import type { ApiName } from '../../../protocol/apis.ts'
+import { type Guard, type Handler, routes } from '../routes.ts'
+import { clusterRules } from './cluster-rules.ts'
+import { configRules } from './config-rules.ts'
+import { groupRules } from './group-rules.ts'
+import { jobRules } from './job-rules.ts'
+import { recordRules } from './record-rules.ts'
+import { reviewSessions } from './revocation.ts'
+import type { Rule, Rules } from './rule.ts'
+import { topicRules } from './topic-rules.ts'
+import { transactionRules } from './transaction-rules.ts'
+
+/** A client sends the other APIs before it has logged in. */
+export type GuardedApi = Exclude<ApiName, 'apiVersions' | 'saslHandshake' | 'saslAuthenticate'>
+
+export const rules: Rules<GuardedApi> = {
+  ...recordRules,
+  ...topicRules,
+  ...configRules,
+  ...groupRules,
+  ...transactionRules,
+  ...clusterRules,
+  ...jobRules
+}
+
+export const guard: Guard = {
+  routes: Object.fromEntries(
+    Object.entries(routes).map(([name, handler]) => [
+      name,
+      (rules[name as GuardedApi] as Rule<any>)(handler as Handler<any>)
+    ])
+  ),
+  reviewSessions
+}

@@ -1,0 +1,161 @@
+/** The rules for the APIs that describe, create and delete topics. */
+import { Operation } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { isInternal, jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { zeroUuid } from '../../../protocol/schema.ts'
+import type { RequestContext } from '../request-context.ts'
+import { namesToCreate } from '../requests/metadata.ts'
+import type { Exchange } from '../session.ts'
+import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
+import { audited, changeOf } from './changes.ts'
+import {
+  both,
+  cluster,
+  type Condition,
+  holds,
+  type NamedTopic,
+  type Need,
+  needs,
+  shows,
+  topic,
+  unless
+} from './needs.ts'
+import { amended, branch, chain, each, listing, type Rule, type Rules, sift } from './rule.ts'
+
+const { Create, Delete, Alter, Describe, DescribeConfigs } = Operation
+
+const describes = needs(Describe, topic)
+const creates = unless<NamedTopic>(holds(Create, cluster), needs(Create, topic))
+const isShown = shows(Describe, topic)
+const showsConfigs = shows(DescribeConfigs, topic)
+
+const exists: Condition<NamedTopic> = (_, { name, topicId = zeroUuid }, { metadata }) =>
+  metadata.find(name ?? '', topicId) !== undefined
+
+/** The job library finds the leader of the job queue in this topic's metadata, and its users have rights on tubes. */
+const isJobQueue: Condition<NamedTopic> = (_, { name }, { metadata }) => {
+  const image = metadata.byName(jobsTopic.name)
+  return name === jobsTopic.name && (image === undefined || isInternal(image))
+}
+
+const looksUp = unless(isJobQueue, describes)
+const looksUpOrCreates = unless(isJobQueue, both(describes, unless(exists, creates)))
+
+/** Unlike {@link each}, this always calls the handler, because the response also lists the brokers. */
+const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
+  const need = request.allowAutoTopicCreation && context.options.autoCreateTopics ? looksUpOrCreates : looksUp
+  const sifted = sift(exchange, request.topics!, need, context)
+  if (sifted === undefined) return next(exchange, request, context)
+  exchange.amend<{ topics: readonly object[] }>(response => ({
+    ...response,
+    // In version 0, the handler takes an empty list for all topics.
+    topics: sifted.merge(sifted.allowed.length === 0 ? [] : response.topics, ({ name, topicId }, { errorCode }) => ({
+      ...name || topicId === zeroUuid ? { name } : { name: null, topicId },
+      errorCode,
+      partitions: []
+    }))
+  }))
+  return next(exchange, { ...request, topics: sifted.allowed }, context)
+}
+
+/** Names the visible topics in the request. If the response were filtered instead, its cursor would reveal a name. */
+const visibleTopics: Rule<'describeTopicPartitions'> = next => (exchange, request, context) => {
+  const topics = [...context.metadata.topics()].filter(({ name }) => isShown(exchange, { name }, context))
+  if (topics.length > 0) return next(exchange, { ...request, topics }, context)
+  exchange.respond({ topics: [] })
+  return true
+}
+
+function withTopicOperations<
+  Row extends { name?: string | null | undefined, topicAuthorizedOperations?: number | undefined }
+> (
+  rows: readonly Row[],
+  exchange: Exchange,
+  context: RequestContext
+): Row[] {
+  return rows.map(row => ({
+    ...row,
+    topicAuthorizedOperations: allowedOperations(row.topicAuthorizedOperations, topic, row, exchange, context)
+  }))
+}
+
+/** A client that may describe a topic but not delete it learns whether the topic exists. */
+const deletes: Need<NamedTopic> = unless<NamedTopic>(
+  holds(Delete, cluster),
+  both<NamedTopic, NamedTopic>(unless((_, { name }) => name === null, describes), (exchange, subject, context) => {
+    const denial = deletesTopic(exchange, subject, context)
+    return denial === undefined || !subject.name || exists(exchange, subject, context) ? denial : unknownTopic
+  })
+)
+const deletesTopic = needs(Delete, topic)
+const unknownTopic = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'there is no such topic' }
+
+const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
+  topic.nameOf(subject, context) ?? subject.topicId!
+
+type TopicApi = 'metadata' | 'describeTopicPartitions' | 'createTopics' | 'createPartitions' | 'deleteTopics'
+
+export const topicRules: Rules<TopicApi> = {
+  metadata: chain(
+    branch(({ topics }) => topics === null || topics.length === 0, listing('topics', isShown), namedTopics),
+    amended((response, exchange, context) => ({
+      ...withClusterOperations(response, exchange, context),
+      topics: withTopicOperations(response.topics, exchange, context)
+    })),
+    audited(
+      (request, context) => namesToCreate(request, context).map(name => changeOf(topic, name, 'created automatically')),
+      ({ topics }) => topics
+    )
+  ),
+  describeTopicPartitions: chain(
+    branch(
+      ({ topics }) => topics.length === 0,
+      visibleTopics,
+      each('topics', 'topics', describes, ({ name }, denial) => ({
+        name,
+        topicId: zeroUuid,
+        ...denial,
+        partitions: []
+      }))
+    ),
+    amended((response, exchange, context) => ({
+      ...response,
+      topics: withTopicOperations(response.topics, exchange, context)
+    }))
+  ),
+  createTopics: chain(
+    each('topics', 'topics', creates, ({ name }, denial) => ({ name, ...denial, configs: [] })),
+    amended(({ topics }, exchange, context) => ({
+      topics: topics.map(row =>
+        row.errorCode !== ErrorCode.NONE || showsConfigs(exchange, row, context)
+          ? row
+          : { ...row, topicConfigErrorCode: topic.errorCode, numPartitions: -1, replicationFactor: -1, configs: [] }
+      )
+    })),
+    audited(({ topics }) => topics.map(({ name }) => changeOf(topic, name)), ({ topics }) => topics)
+  ),
+  createPartitions: chain(
+    each('topics', 'results', needs(Alter, topic), ({ name }, denial) => ({ name, ...denial })),
+    audited(
+      ({ topics }) => topics.map(({ name, count }) => changeOf(topic, name, `${count} partitions`)),
+      ({ results }) => results
+    )
+  ),
+  deleteTopics: chain(
+    // Older versions have only names, and the handler accepts both lists in every version.
+    next => (exchange, { topics, topicNames, timeoutMs }, context) => {
+      const all = [...topics, ...topicNames.map(name => ({ name, topicId: zeroUuid }))]
+      return next(exchange, { topics: all, topicNames: [], timeoutMs }, context)
+    },
+    amended(({ topics }, exchange, context) => ({
+      topics: topics.map(row =>
+        row.name === null && isShown(exchange, row, context) ? { ...row, name: topic.nameOf(row, context) } : row
+      )
+    })),
+    each('topics', 'topics', deletes, (entry, denial) => ({ ...entry, ...denial })),
+    audited(
+      ({ topics }, context) => topics.map(entry => changeOf(topic, nameOrId(entry, context))),
+      ({ topics }, context) => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
+    )
+  )
+}

@@ -1,0 +1,113 @@
+/** The rules for the APIs of idempotent and transactional producers. */
+import { Operation, ResourceType } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { audited, changeOf } from './changes.ts'
+import {
+  both,
+  cluster,
+  type Denial,
+  depending,
+  group,
+  holds,
+  named,
+  type Need,
+  needs,
+  rightsOf,
+  shows,
+  topic,
+  transaction,
+  unless
+} from './needs.ts'
+import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
+import { amended, branch, chain, each, listing, type Rule, type Rules, sift, whole } from './rule.ts'
+
+const { Read, Write, Alter, Describe, ClusterAction, IdempotentWrite } = Operation
+
+const writesTransaction = needs(Write, transaction)
+const commitsOffsets = both(writesTransaction, needs(Read, group))
+const writesTopic = needs(Write, topic)
+const actsAsBroker = needs(ClusterAction, cluster)
+const showsTopic = shows(Describe, topic)
+
+const writesNoTopic: Denial = {
+  errorCode: cluster.errorCode,
+  errorMessage: 'denied: an ACL must allow Write on some Topic'
+}
+const writesIdempotently: Need<unknown> = unless(
+  holds(IdempotentWrite, cluster),
+  ({ session, api }, _, context) =>
+    rightsOf(context).allowsAny(session.caller, api.name, Write, ResourceType.Topic) ? undefined : writesNoTopic
+)
+
+/** A transaction gets all partitions of a request or none. */
+const addsAllOrNone: Rule<'addPartitionsToTxn'> = next => (exchange, request, context) => {
+  const sifted = sift(exchange, request.topics, writesTopic, context)
+  if (sifted === undefined) return next(exchange, request, context)
+  const others = sifted.allowed.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(index => ({
+      index,
+      errorCode: context.metadata.byName(name)?.partitions[index] === undefined
+        ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        : ErrorCode.OPERATION_NOT_ATTEMPTED
+    }))
+  }))
+  exchange.deny({ topics: sifted.merge<object>(others, deniedTopic) })
+  return true
+}
+
+type TransactionApi =
+  'initProducerId' |
+  'addPartitionsToTxn' |
+  'addOffsetsToTxn' |
+  'txnOffsetCommit' |
+  'endTxn' |
+  'writeTxnMarkers' |
+  'describeTransactions' |
+  'listTransactions'
+
+export const transactionRules: Rules<TransactionApi> = {
+  initProducerId: whole(
+    depending(({ transactionalId }) => transactionalId === null ? writesIdempotently : writesTransaction),
+    denial => ({ ...denial, producerEpoch: -1 })
+  ),
+  // Kafka reserves the later versions for its brokers.
+  addPartitionsToTxn: branch(
+    (_, version) => version < 4,
+    chain(whole(writesTransaction, (denial, request) => deniedTopics(denial, request)), addsAllOrNone),
+    whole(actsAsBroker, denial => denial)
+  ),
+  addOffsetsToTxn: whole(commitsOffsets, denial => denial),
+  txnOffsetCommit: chain(
+    whole(commitsOffsets, (denial, request) => deniedTopics(denial, request)),
+    eachTopic(needs(Read, topic), {})
+  ),
+  endTxn: whole(writesTransaction, denial => denial),
+  writeTxnMarkers: chain(
+    whole(unless(holds(Alter, cluster), actsAsBroker), (denial, { markers }) => ({
+      markers: markers.map(marker => ({ producerId: marker.producerId, ...deniedTopics(denial, marker) }))
+    })),
+    audited(
+      ({ markers }) =>
+        markers.flatMap(({ producerId, topics }) =>
+          topics.map(({ name }) => changeOf(topic, name, `abort the transaction of producer ${producerId}`))
+        ),
+      ({ markers }) => markers.flatMap(({ topics }) => topics)
+    )
+  ),
+  describeTransactions: chain(
+    each(
+      'transactionalIds',
+      'transactions',
+      needs(Describe, named(transaction, (id: string) => id)),
+      (transactionalId, denial) => ({ transactionalId, ...denial })
+    ),
+    amended(({ transactions }, exchange, context) => ({
+      transactions: transactions.map(row => ({
+        ...row,
+        topics: row.topics?.filter(one => showsTopic(exchange, one, context))
+      }))
+    }))
+  ),
+  listTransactions: listing('transactions', shows(Describe, transaction))
+}
