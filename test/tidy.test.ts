@@ -91,6 +91,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'lz4-napi': ['src/record/compression.ts'],
   snappy: ['src/record/compression.ts'],
   '@node-rs/crc32': ['src/base/encoding/crc32c.ts'],
+  jose: ['src/net/login/tokens.ts'],
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
   re2js: ['src/base/text/pattern.ts'],

@@ -57,6 +57,8 @@ export interface ReactorInit {
   readonly topicMetrics: SharedArrayBuffer
   /** The slots for compaction rounds; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
+  /** Limits how many threads check a password or token at a time. */
+  readonly loginSlots: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
   readonly threads: number

@@ -334,6 +334,7 @@ function reactorInit (
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     cleanerSlots: createSharedSlots(roundsMax),
+    loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
     threads,
     logger,

@@ -44,6 +44,7 @@ import { PeerLinks } from '../net/peers/peer-links.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
 import type { OpenedAudit } from './open-audit.ts'
+import type { OpenLogins } from './open-logins.ts'
 import { openJobs } from './open-jobs.ts'
 import { openListener } from './open-listener.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -117,7 +118,8 @@ export function reactorProgram (
       const isOff = context.init.config.securityMode === 'off'
       const audit = isOff ? undefined : (await import('./open-audit.ts')).openAudit(context, ports)
       const guard = isOff ? undefined : (await import('../net/kafka/rights/rules.ts')).guard
-      return new Reactor(context, ports, guard, audit).program()
+      const logins = isOff ? undefined : (await import('./open-logins.ts')).loginOpener(context, ports)
+      return new Reactor(context, ports, guard, audit, logins).program()
     }
   }
 }
@@ -134,6 +136,7 @@ class Reactor {
   readonly #guard: Guard | undefined
   readonly #audit: Audit
   readonly #openedAudit: OpenedAudit | undefined
+  readonly #openLogins: OpenLogins | undefined
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -163,7 +166,8 @@ class Reactor {
     context: ThreadContext<ReactorInit>,
     ports: ReactorPorts,
     guard: Guard | undefined,
-    audit: OpenedAudit | undefined
+    audit: OpenedAudit | undefined,
+    logins: OpenLogins | undefined
   ) {
     const { init, thread, threads } = context
     const { config } = init
@@ -179,6 +183,7 @@ class Reactor {
     this.#logger = ports.log.logger
     this.#guard = guard
     this.#openedAudit = audit
+    this.#openLogins = logins
     this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
     this.#reader = new SegmentReader({
@@ -324,6 +329,7 @@ class Reactor {
       })
     })
     this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
+    const memoryBytes = Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads))
     this.#kafka = new KafkaServer({
       broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },
@@ -331,7 +337,7 @@ class Reactor {
       surplusMax: this.#keptOpenMax,
       descriptorShortage: descriptor => this.#ports.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,
-      requestMemoryBytes: Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads)),
+      requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),
       topicMetrics: this.#topicMetrics,
@@ -339,6 +345,7 @@ class Reactor {
     }, {
       gateway,
       guard: this.#guard,
+      logins: this.#openLogins?.(gateway, this.#metrics, memoryBytes),
       reader: this.#fetchReader(),
       http: this.#ports.http(this.#pages),
       metrics: this.#metrics,

@@ -6,7 +6,7 @@
 import { assert } from '../base/assert.ts'
 import { type Channel, channelOf, type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
-import type { FramePool } from './frame-pool.ts'
+import type { FrameMemory } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**
@@ -93,7 +93,7 @@ export class Connection implements CutterOwner {
   readonly #socket: ClientSocket
   readonly #owner: ConnectionOwner
   readonly #limits: ConnectionLimits
-  readonly #pool: FramePool
+  readonly #pool: FrameMemory
   readonly #cutter: FrameCutter
   readonly #joiner: WriteJoiner
 
@@ -125,7 +125,7 @@ export class Connection implements CutterOwner {
     owner: ConnectionOwner
     limits: ConnectionLimits
     shared: Uint8Array
-    pool: FramePool
+    pool: FrameMemory
     joiner: WriteJoiner
     receiver?: FirstReceiver
     /** Defaults to Node's sockets. */
@@ -227,6 +227,15 @@ export class Connection implements CutterOwner {
     this.#lenders.push(lender)
     this.#releaseWhenWritten()
     return false
+  }
+
+  /**
+   * Lowers the frame size for a client that has not logged in, and allocates memory only for bytes that have arrived.
+   * Without an argument, it restores the usual limits.
+   */
+  limitFrames (bytesMax = Infinity): void {
+    this.#cutter.frameBytesMax = Math.min(bytesMax, this.#limits.requestBytesMax)
+    this.#cutter.claimBytesMax = bytesMax === Infinity ? claimBytesMax : 0
   }
 
   /** Stops reading from the client until {@link resume}. */
@@ -352,6 +361,8 @@ export class Connection implements CutterOwner {
       isTls(bytes, start)
         ? 'the client speaks TLS and this port does not; ' +
           'turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
+        : this.#cutter.claimBytesMax === 0
+        ? `a frame of ${size} bytes before the login`
         : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`
     )
   }

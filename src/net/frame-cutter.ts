@@ -13,7 +13,7 @@
  * When the pool is exhausted, the connection waits with a copy of the bytes received so far, at most one read. It holds
  * no pool memory meanwhile, so waiting connections cannot deadlock each other.
  */
-import type { FramePool, FrameWaiter } from './frame-pool.ts'
+import type { FrameMemory, FrameWaiter } from './frame-pool.ts'
 
 const lengthBytes = 4
 /**
@@ -44,7 +44,7 @@ export interface CutterOwner {
 export interface CutterOptions {
   /** The read buffer that all connections of the thread share. */
   readonly shared: Uint8Array
-  readonly pool: FramePool
+  readonly pool: FrameMemory
   readonly owner: CutterOwner
   /** The minimum frame size, without the length prefix. */
   readonly frameBytesMin: number
@@ -63,7 +63,7 @@ export class FrameCutter implements FrameWaiter {
   claimBytesMax: number
   readonly #frameBytesMin: number
   readonly #shared: Uint8Array
-  readonly #pool: FramePool
+  readonly #pool: FrameMemory
   readonly #owner: CutterOwner
   /** The frame being assembled, including its length; undefined while reads go to the shared buffer. */
   #assembly: Uint8Array | undefined

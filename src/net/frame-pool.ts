@@ -5,6 +5,8 @@
  * The pool is bounded: when `bytesMax` is lent out, further connections wait until a buffer is returned. Meanwhile they
  * keep the bytes that they have already received, up to another `bytesMax` in total. In addition, one request that
  * alone exceeds `bytesMax` may wait.
+ *
+ * A share of a pool has a lower limit and its own queue, so connections that exhaust their share delay no others.
  */
 import { assert } from '../base/assert.ts'
 
@@ -27,20 +29,31 @@ interface Wait {
   readonly keptBytes: number
 }
 
+/** The bytes that the waiters of a pool and of all its shares keep. */
+interface Kept {
+  readonly bytesMax: number
+  bytes: number
+  /**
+   * The one waiter that may already hold more than `bytesMax` of its request. Its bytes are not counted, because they
+   * would leave no allowance for any other waiter.
+   */
+  oversized: FrameWaiter | undefined
+}
+
+/** The part of a pool that a connection uses. */
+export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave'>
+
 export class FramePool {
   readonly #bytesMax: number
   readonly #idleBytesMax: number
   readonly #idle = new Map<number, Uint8Array[]>()
   /** The waiters, in arrival order. */
   readonly #waits = new Map<FrameWaiter, Wait>()
-  /**
-   * The one waiter that may already hold more than `bytesMax` of its request. Its bytes do not count towards
-   * `#keptBytes`, because they would leave no allowance for any other waiter.
-   */
-  #oversized: FrameWaiter | undefined
+  /** The pool that lends the buffers, if this is a share. */
+  #whole: FramePool | undefined
+  #kept: Kept
   #idleBytes = 0
   #lentBytes = 0
-  #keptBytes = 0
   /** The number of buffers lent since the first waiter reached the head of the queue. */
   #passes = 0
   #serving = false
@@ -50,6 +63,15 @@ export class FramePool {
   constructor (bytesMax: number, idleBytesMax = idleBytesMaxDefault) {
     this.#bytesMax = bytesMax
     this.#idleBytesMax = idleBytesMax
+    this.#kept = { bytesMax, bytes: 0, oversized: undefined }
+  }
+
+  /** Returns a pool that lends at most `bytesMax` of this pool's buffers at a time, or one larger buffer. */
+  share (bytesMax: number): FramePool {
+    const share = new FramePool(bytesMax)
+    share.#whole = this
+    share.#kept = this.#kept
+    return share
   }
 
   get lentBytes (): number {
@@ -61,10 +83,15 @@ export class FramePool {
    * `bytesMax` is lent when no other buffer is, so that a large request is delayed rather than impossible.
    */
   acquire (bytes: number): Uint8Array | undefined {
-    if (!this.#hasCapacity(bytes) || this.#isOverdue) return undefined
+    if (!this.#mayLend(bytes)) return undefined
+    const buffer = this.#whole === undefined ? this.#allocate(classBytes(bytes)) : this.#whole.acquire(bytes)
+    if (buffer === undefined) return undefined
     if (this.#waits.size > 0) this.#passes++
-    const size = classBytes(bytes)
-    this.#lentBytes += size
+    this.#lentBytes += buffer.length
+    return buffer
+  }
+
+  #allocate (size: number): Uint8Array {
     const buffer = this.#idle.get(size)?.pop()
     if (buffer === undefined) return new Uint8Array(Buffer.allocUnsafeSlow(size).buffer)
     this.#idleBytes -= size
@@ -76,7 +103,9 @@ export class FramePool {
     const size = buffer.length
     this.#lentBytes -= size
     assert(this.#lentBytes >= 0, 'a frame buffer came back twice')
-    if (this.#idleBytes + size <= this.#idleBytesMax) {
+    if (this.#whole !== undefined) {
+      this.#whole.release(buffer)
+    } else if (this.#idleBytes + size <= this.#idleBytesMax) {
       let stack = this.#idle.get(size)
       if (stack === undefined) this.#idle.set(size, stack = [])
       stack.push(buffer)
@@ -116,12 +145,14 @@ export class FramePool {
    * @returns false if the waiters already keep too many bytes, so that the request must be dropped
    */
   wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
-    const isOversized = keptBytes > this.#bytesMax && this.#oversized === undefined
+    if (this.#whole !== undefined && this.#mayLend(wantedBytes)) return this.#whole.wait(waiter, wantedBytes, keptBytes)
+    const kept = this.#kept
+    const isOversized = keptBytes > kept.bytesMax && kept.oversized === undefined
     const counted = isOversized ? 0 : keptBytes
-    if (this.#keptBytes + counted > this.#bytesMax) return false
+    if (kept.bytes + counted > kept.bytesMax) return false
     assert(!this.#waits.has(waiter), 'a connection waits for one request at a time')
-    if (isOversized) this.#oversized = waiter
-    this.#keptBytes += counted
+    if (isOversized) kept.oversized = waiter
+    kept.bytes += counted
     this.#waits.set(waiter, { wantedBytes, keptBytes: counted })
     return true
   }
@@ -131,12 +162,13 @@ export class FramePool {
     const heldUp = this.#isOverdue
     this.#remove(waiter)
     if (heldUp && !this.#isOverdue) this.#serve()
+    this.#whole?.leave(waiter)
   }
 
   #remove (waiter: FrameWaiter): void {
     if (this.#first === waiter) this.#passes = 0
-    if (this.#oversized === waiter) this.#oversized = undefined
-    this.#keptBytes -= this.#waits.get(waiter)?.keptBytes ?? 0
+    if (this.#kept.oversized === waiter) this.#kept.oversized = undefined
+    this.#kept.bytes -= this.#waits.get(waiter)?.keptBytes ?? 0
     this.#waits.delete(waiter)
   }
 
@@ -146,6 +178,10 @@ export class FramePool {
 
   get #isOverdue (): boolean {
     return this.#passes >= passesMax
+  }
+
+  #mayLend (bytes: number): boolean {
+    return this.#hasCapacity(bytes) && !this.#isOverdue
   }
 
   #hasCapacity (bytes: number): boolean {

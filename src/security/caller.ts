@@ -42,6 +42,10 @@ export function hostOf (remote: string): string {
   return remote.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1').replace(/^::ffff:(?=\d+\.)/i, '')
 }
 
+export function originOf (connection: { remote: string, channel: { isTls: boolean } }, listener: string): Origin {
+  return { host: hostOf(connection.remote), listener, isTls: connection.channel.isTls }
+}
+
 /**
  * Returns why a local user cannot have this name, or undefined if it can. The principals of tokens contain `:` and
  * those of certificates `=`, so that no two kinds of login can yield the same principal.

@@ -32,6 +32,8 @@ export interface FileContents {
   readonly adminVerifiers?: readonly string[] | undefined
   /** The identity provider's JSON Web Key Set, as JSON text. */
   readonly jwks?: string | undefined
+  /** The wall-clock time at which the request for `jwks` began. */
+  readonly jwksLoadedAtMs?: number | undefined
 }
 
 export type FilesListener = (current: FileContents, previous: FileContents) => void

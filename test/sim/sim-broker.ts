@@ -261,6 +261,7 @@ export class SimBroker {
       metrics: createMetrics(2),
       topicMetrics: createTopicMetrics(1, 0),
       cleanerSlots: createSharedSlots(1),
+      loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
       threads: 1,
       logger: { level: 'silent', file: undefined },

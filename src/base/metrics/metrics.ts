@@ -141,6 +141,9 @@ export const jobCommands = [
 ] as const
 export type JobCommand = (typeof jobCommands)[number]
 
+/** `unavailable` means that the broker could not decide, and closed the connection without an error. */
+export const loginOutcomes = ['accepted', 'rejected', 'unavailable'] as const
+
 const latencySeconds = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2]
 
 export const metrics = {
@@ -330,6 +333,11 @@ export const metrics = {
     peerRejectionReasons
   ),
 
+  logins: counters('logins_total', 'Logins, by outcome', 'outcome', loginOutcomes),
+  pendingLogins: gauge('pending_logins', 'Connections that have not logged in yet'),
+  abandonedLogins: counter('abandoned_logins_total', 'Connections closed because they did not log in soon enough'),
+  unknownTokenKeys: counter('oauth_unknown_keys_total', "Tokens that asked for a reload of their issuer's keys"),
+  tokenKeyFailures: counter('oauth_key_failures_total', "Failed attempts to load the token issuer's keys"),
   auditLost: counter('audit_lost_total', 'Events missing from the audit log, because of a flood or a failed write'),
 
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {

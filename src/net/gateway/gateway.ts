@@ -30,6 +30,7 @@ import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
+import type { Logins } from '../login/logins.ts'
 import type { ActorRequest } from './actor-request.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
@@ -123,6 +124,8 @@ export class Gateway implements Actor {
   readonly security: SecurityCache | undefined
   /** Undefined if security is off. */
   readonly rights: Rights | undefined
+  /** Gives clients of all protocols their principal. Undefined if security is off. */
+  logins: Logins | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)

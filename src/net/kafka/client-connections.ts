@@ -3,14 +3,14 @@ import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
-import { anonymousCaller, hostOf } from '../../security/caller.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
-import { FramePool } from '../frame-pool.ts'
+import { type FrameMemory, FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
+import type { KafkaLogins } from './login/kafka-logins.ts'
 import { Session, type SessionHost } from './session.ts'
 import { SurplusConnections } from './surplus-connections.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
@@ -34,6 +34,8 @@ export interface ConnectionParts {
   readonly gateway: Gateway
   readonly metrics: MetricRow
   readonly logger: Logger
+  /** Undefined if security is off. */
+  readonly logins?: KafkaLogins | undefined
   /** Replaces Node's sockets. */
   readonly sockets?: ClientSockets
 }
@@ -89,11 +91,11 @@ export class ClientConnections {
     now: number,
     thread: ThreadAddresses | undefined
   ): void {
-    const rejection = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
+    const shortage = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
+    const rejection = shortage !== undefined && this.#parts.logins?.makeRoom() === true ? undefined : shortage
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
-    session.caller = anonymousCaller({ host: hostOf(remote), listener: 'default', isTls: false })
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
   }
 
@@ -103,17 +105,20 @@ export class ClientConnections {
   }
 
   #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig): Session {
-    const session = new Session(host, this.#parts.gateway, this.#writer, listener, owner => new Connection({
-      id: this.#next++,
-      handle,
-      remote,
-      owner,
-      limits: this.#options.limits,
-      shared: this.#shared,
-      pool: this.#pool,
-      joiner: this.#joiner,
-      sockets: this.#parts.sockets
-    }))
+    const { gateway, logins } = this.#parts
+    const create = (pool: FrameMemory): Session =>
+      new Session(host, gateway, this.#writer, listener, owner => new Connection({
+        id: this.#next++,
+        handle,
+        remote,
+        owner,
+        limits: this.#options.limits,
+        shared: this.#shared,
+        pool,
+        joiner: this.#joiner,
+        sockets: this.#parts.sockets
+      }))
+    const session = (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create)) ?? create(this.#pool)
     this.#sessions.add(session)
     this.#parts.metrics.add(metrics.connectionsOpened)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)

@@ -123,7 +123,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   handleFrame (session: Session, bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#closing || !session.admits() || !this.gateway.admitFrame(session)) return false
     try {
-      return this.#handleRequest(session, bytes, start, end)
+      return session.login?.intercept(bytes, start, end) ?? this.#handleRequest(session, bytes, start, end)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       this.metrics.add(metrics.malformedFrames)
@@ -138,10 +138,14 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const { api, codec, apiVersion, correlationId } = header
     if (api === apis.apiVersions) return this.#respondWithVersions(session, header, frame)
     const handler = api === undefined ? undefined : this.#routes[api.name as keyof Routes] as Handler<any> | undefined
-    if (api === undefined || handler === undefined) throw new ProtocolError(`API key ${header.apiKey} is not known`)
+    if (api === undefined || handler === undefined) {
+      const hint = api === apis.saslHandshake ? ': the client uses SASL, but security.mode is off' : ''
+      throw new ProtocolError(`API key ${header.apiKey} is not known${hint}`)
+    }
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
     session.clientId = header.clientId
     const request = readRequest(frame, codec)
+    session.login?.limitWait(request)
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
     if (!handler(exchange, request, this)) {
       this.metrics.add(metrics.readsPaused)
@@ -166,7 +170,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))
     exchange.respond({
       errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
-      apiKeys: offered,
+      apiKeys: session.login === undefined ? offered : offeredWithSasl,
       ...describeFeatures(this)
     })
     return true
@@ -201,3 +205,4 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 }
 
 const offered = advertise(routedApis)
+const offeredWithSasl = advertise([...routedApis, 'saslHandshake', 'saslAuthenticate'])

@@ -4,7 +4,7 @@ import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
-import { anonymousCaller, type Caller } from '../../security/caller.ts'
+import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { FetchSession } from './fetch-session.ts'
@@ -27,14 +27,21 @@ const softwareWithoutTags = 'platformatic-kafka'
 /** The client whose subscription patterns skip internal topics, as its `exclude.internal.topics` is on by default. */
 const softwareSkippingInternal = 'apache-kafka-java'
 
-const unknownCaller = anonymousCaller({ host: '', listener: '', isTls: false })
-
 /** The server that handles the requests of all sessions of a thread. */
 export interface SessionHost {
   /** As {@link ConnectionOwner.handleFrame}. */
   handleFrame(session: Session, bytes: Uint8Array, start: number, end: number): boolean
   handleHttp(session: Session, first: Uint8Array): void
   handleClosed(session: Session): void
+}
+
+/** The login of a session, unless security is off. */
+export interface SessionLogin {
+  /** Sees a frame before it is decoded. Returns undefined to let it pass, and otherwise as `handleFrame`. */
+  intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
+  /** Shortens a long poll, so that it ends when the login expires. */
+  limitWait(request: { maxWaitMs?: number }): void
+  closed(): void
 }
 
 export class Session implements ConnectionOwner, Flushable, Waiter {
@@ -53,7 +60,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
   /** Who sends the requests. It is final before the first request reaches a handler. */
-  caller: Caller = unknownCaller
+  caller: Caller
+  login: SessionLogin | undefined
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
@@ -84,6 +92,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.#writer = writer
     this.listener = listener
     this.connection = open(this)
+    this.caller = anonymousCaller(originOf(this.connection, listener.name))
   }
 
   /** @param software  the client software name from ApiVersions, or '' if there is none */
@@ -102,6 +111,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   handleClosed (): void {
     this.#host.handleClosed(this)
+    this.login?.closed()
     // Release the finished exchanges and abandon the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
       if (exchange.done) exchange.work?.release()

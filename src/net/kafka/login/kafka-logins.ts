@@ -1,0 +1,40 @@
+/** Gives each Kafka connection of a thread its login. This module is loaded only if security is not off. */
+import { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
+import type { FrameMemory } from '../../frame-pool.ts'
+import type { Session } from '../session.ts'
+import { messageBytesMax, SaslLogin, type SaslParts } from './sasl-login.ts'
+import { type StrangerLimits, Strangers } from './strangers.ts'
+
+export interface KafkaLoginOptions extends Omit<SaslParts, 'strangers' | 'memory'> {
+  readonly requestMemoryBytes: number
+  readonly limits: StrangerLimits
+}
+
+export class KafkaLogins {
+  readonly #parts: SaslParts
+
+  constructor ({ requestMemoryBytes, limits, ...parts }: KafkaLoginOptions) {
+    const strangers = new Strangers(limits, parts.gateway, parts.metrics)
+    this.#parts = { ...parts, strangers, memory: new RequestMemory(requestMemoryBytes) }
+  }
+
+  /** @param create  creates the session, whose connection must take its buffers from the given memory */
+  open (create: (memory: FrameMemory) => Session): Session {
+    const memory = new ConnectionMemory(this.#parts.memory.strangers)
+    const session = create(memory)
+    session.login = new SaslLogin(session, memory, this.#parts)
+    return session
+  }
+
+  /** As {@link open}, for a connection above the thread's limit, which never gets as far as a login. */
+  openSurplus (create: (memory: FrameMemory) => Session): Session {
+    const session = create(this.#parts.memory.strangers)
+    session.connection.limitFrames(messageBytesMax)
+    return session
+  }
+
+  /** Closes a connection that has not logged in, if there is one, so that strangers cannot fill a thread. */
+  makeRoom (): boolean {
+    return this.#parts.strangers.evict()
+  }
+}

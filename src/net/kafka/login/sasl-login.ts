@@ -1,0 +1,248 @@
+/**
+ * The login of one Kafka connection. It sees every frame first, and lets none but ApiVersions pass until the session
+ * has its caller.
+ *
+ * ```
+ *  new --SaslHandshake--> conversing --SaslAuthenticate, or bare messages--> logged in --SaslHandshake--> again
+ *   |                                                                           ^
+ *   +--any other request, with a certificate or if the listener needs no login--+
+ * ```
+ */
+import type { Clock } from '../../../base/clock.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { apiIndex, type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
+import type { ResponseOf } from '../../../protocol/api.ts'
+import { apiVersions } from '../../../protocol/apis/api-versions.ts'
+import { saslAuthenticate } from '../../../protocol/apis/sasl-authenticate.ts'
+import { saslHandshake } from '../../../protocol/apis/sasl-handshake.ts'
+import { lengthBytes, readRequest, readRequestHeader } from '../../../protocol/frame.ts'
+import { ProtocolError } from '../../../protocol/protocol-error.ts'
+import { Reader } from '../../../protocol/reader.ts'
+import { adminPrincipal, type Caller } from '../../../security/caller.ts'
+import type { Gateway } from '../../gateway/gateway.ts'
+import type { Accepted, Conversation, Logins, SaslStep } from '../../login/logins.ts'
+import type { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
+import { Exchange, type Session, type SessionLogin } from '../session.ts'
+import type { Strangers } from './strangers.ts'
+
+/** Large enough for a token with many groups. */
+export const messageBytesMax = 64 * 1024
+/** A login takes at most five requests. The limit bounds the responses that a stranger can leave unread. */
+const strangerRequestsMax = 8
+/** A longer lifetime would overflow the timers of clients, which would then log in again at once. */
+const lifetimeMsMax = 2 ** 31 - 1
+/** Every rejection has this text, so that it does not tell which users exist. */
+const rejectionText = 'Authentication failed: the credentials are invalid'
+const unavailableReason = 'the login cannot be checked now; the audit log has the cause'
+const noBytes = new Uint8Array(0)
+
+type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
+
+/** What the logins of a thread share. */
+export interface SaslParts {
+  readonly logins: Logins
+  readonly gateway: Gateway
+  readonly strangers: Strangers
+  readonly memory: RequestMemory
+  readonly clock: Clock
+  readonly metrics: MetricRow
+  /** The longest time between two SASL logins of a connection, or Infinity. */
+  readonly reauthMs: number
+}
+
+export class SaslLogin implements SessionLogin {
+  readonly #session: Session
+  readonly #memory: ConnectionMemory
+  readonly #parts: SaslParts
+  /** The caller of a client that does not use SASL; undefined if it must. */
+  readonly #implied: Caller | undefined
+  /** Everything that the connection must undo when it closes. */
+  readonly #cleanups = new DisposableStack()
+  #leaveStrangers: (() => void) | undefined
+  #isLoggedIn = false
+  #strangerRequests = 0
+  /** Takes the client's next message; undefined outside of a SASL exchange. */
+  #conversation: Conversation | undefined
+  /** Whether the messages come without a request header, as after version 0 of SaslHandshake. */
+  #isBare = false
+  /** Whether a message is being checked. Later frames wait for the result. */
+  #isChecking = false
+  /** The monotonic time from which only a new login is accepted. */
+  #expiresAt = Infinity
+
+  /** @param memory  the connection's memory, which begins with the strangers' pool */
+  constructor (session: Session, memory: ConnectionMemory, parts: SaslParts) {
+    const { connection, listener } = session
+    this.#session = session
+    this.#memory = memory
+    this.#parts = parts
+    const caller = parts.logins.identify(connection, listener)
+    if (caller.mechanism !== 'none' || listener.login !== 'required') {
+      // The first request may be a large one, so the memory cannot wait for it.
+      this.#implied = caller
+      this.#lendAs(caller)
+    } else {
+      connection.limitFrames(messageBytesMax)
+      this.#leaveStrangers = parts.strangers.add(caller.host, connection)
+    }
+  }
+
+  intercept (bytes: Uint8Array, start: number, end: number): boolean | undefined {
+    if (this.#isChecking) return false
+    if (this.#isBare) return this.#check(bytes.subarray(start, end), step => this.#sendBare(step))
+    if (end - start < 2) throw new ProtocolError(`a frame of ${end - start} bytes`)
+    const key = bytes[start]! << 8 | bytes[start + 1]!
+    if (this.#leaveStrangers !== undefined && ++this.#strangerRequests > strangerRequestsMax) {
+      return this.#close('the client sent too many requests before its login')
+    }
+    if (key === saslHandshake.key || key === saslAuthenticate.key) return this.#handle(new Reader(bytes, start, end))
+    if (this.#isLoggedIn) {
+      return this.#remainingMs > 0 ? undefined : this.#close('the login has expired, and the client did not renew it')
+    }
+    if (key === apiVersions.key) return undefined
+    if (this.#implied === undefined || this.#conversation !== undefined) {
+      return this.#close('the client did not log in; configure SASL in it (security.protocol=SASL_SSL)')
+    }
+    if (!this.#parts.logins.isReady && this.#implied.principal !== adminPrincipal) {
+      return this.#close('the broker has not reached the controller since its start')
+    }
+    this.#admit(this.#implied)
+    return undefined
+  }
+
+  limitWait (request: { maxWaitMs?: number }): void {
+    if (this.#expiresAt === Infinity || request.maxWaitMs === undefined) return
+    request.maxWaitMs = Math.min(request.maxWaitMs, Math.max(0, this.#remainingMs))
+  }
+
+  closed (): void {
+    this.#leaveStrangers?.()
+    this.#cleanups.dispose()
+  }
+
+  get #remainingMs (): number {
+    // The gateway's time can be seconds old on an idle thread.
+    return this.#expiresAt === Infinity ? Infinity : Math.floor(this.#expiresAt - this.#parts.clock.monotonicMs())
+  }
+
+  // ---- SASL
+
+  #handle (frame: Reader): boolean {
+    const { api, apiKey, apiVersion, codec, correlationId, clientId } = readRequestHeader(frame)
+    if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api!.name} is not known`)
+    const request = readRequest(frame, codec)
+    const exchange = new Exchange(this.#session, api!, apiVersion, correlationId, this.#parts.gateway.now)
+    this.#session.clientId = clientId
+    this.#session.begin(exchange)
+    this.#parts.metrics.add(metrics.requests, 1, apiIndex(apiKey))
+    if (api === saslHandshake) return this.#handshake(exchange, request.mechanism)
+    if (this.#conversation !== undefined) return this.#check(request.authBytes, step => this.#respond(exchange, step))
+    const errorMessage = 'SaslAuthenticate must follow SaslHandshake'
+    exchange.respond({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage, authBytes: noBytes })
+    return this.#close(errorMessage)
+  }
+
+  #handshake (exchange: Exchange, wanted: string): boolean {
+    const { caller, listener: { mechanisms } } = this.#session
+    const respond = (errorCode: number): void =>
+      exchange.respond({ errorCode, mechanisms } satisfies ResponseOf<typeof saslHandshake>)
+    const mechanism = mechanisms.find(offered => offered === wanted)
+    if (mechanism === undefined) {
+      respond(ErrorCode.UNSUPPORTED_SASL_MECHANISM)
+      return this.#close(`the client's SASL mechanism is not offered; this listener has [${mechanisms.join(', ')}]`)
+    }
+    // Bare messages could not be told from the other requests of a connection that is in use.
+    const isRenewal = mechanism === caller.mechanism && exchange.version > 0
+    if (this.#conversation !== undefined || (this.#isLoggedIn && !isRenewal)) {
+      respond(ErrorCode.ILLEGAL_SASL_STATE)
+      return this.#close('the client began a second login that does not renew its first')
+    }
+    const principal = this.#isLoggedIn ? caller.principal : undefined
+    this.#conversation = this.#parts.logins.converse(caller, mechanism, { principal })
+    this.#isBare = exchange.version === 0
+    respond(ErrorCode.NONE)
+    return true
+  }
+
+  /** Passes a message to the mechanism, and its outcome to `send` unless the client is to get no response. */
+  #check (message: Uint8Array, send: (step: Answer) => void): boolean {
+    const { connection } = this.#session
+    if (message.length > messageBytesMax) return this.#close(`a SASL message of ${message.length} bytes`)
+    this.#isChecking = true
+    this.#conversation!(message).then(step => {
+      if (connection.closed) return
+      if (step.kind === 'unavailable') return connection.destroy(unavailableReason)
+      if (step.kind === 'accepted') this.#accept(step)
+      send(step)
+      if (step.kind === 'rejected') return this.#session.end('the login failed; the audit log has the cause')
+      this.#conversation = step.kind === 'challenge' ? step.next : undefined
+      this.#isBare &&= step.kind === 'challenge'
+      this.#isChecking = false
+      // Requests that have waited run in the actor's turn, where the runtime supervises them.
+      this.#parts.gateway.flushAtTurnEnd({ flush: () => connection.resume() })
+    }).catch((error: Error) => connection.destroy(`the login could not be completed: ${error.name}`))
+    return true
+  }
+
+  #respond (exchange: Exchange, step: Answer): void {
+    const isLimited = step.kind === 'accepted' && this.#expiresAt !== Infinity
+    const response: ResponseOf<typeof saslAuthenticate> = step.kind === 'rejected'
+      ? { errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage: rejectionText, authBytes: noBytes }
+      : {
+        errorCode: ErrorCode.NONE,
+        authBytes: step.message,
+        sessionLifetimeMs: isLimited ? Math.max(1, this.#remainingMs) : 0
+      }
+    exchange.respond(response)
+  }
+
+  /** A bare message has no room for an error, so the closed connection is the only sign of a rejection. */
+  #sendBare (step: Answer): void {
+    if (step.kind === 'rejected') return
+    const frame = Buffer.alloc(lengthBytes + step.message.length)
+    frame.writeInt32BE(step.message.length)
+    frame.set(step.message, lengthBytes)
+    // The response to the handshake may still be queued, and must go first.
+    this.#session.flush()
+    this.#session.connection.write(frame)
+  }
+
+  // ---- results
+
+  #accept ({ caller, expiresAtMs }: Accepted): void {
+    const { clock, reauthMs } = this.#parts
+    const lifetimeMs = Math.min(reauthMs, expiresAtMs - clock.wallMs())
+    this.#expiresAt = lifetimeMs === Infinity ? Infinity : clock.monotonicMs() + Math.min(lifetimeMs, lifetimeMsMax)
+    if (this.#isLoggedIn) return
+    this.#leaveStrangers?.()
+    this.#leaveStrangers = undefined
+    this.#session.connection.limitFrames()
+    this.#lendAs(caller)
+    this.#admit(caller)
+  }
+
+  /** Anonymous clients under `migrate` may be all clients, so they have the whole memory as before. */
+  #lendAs ({ principal, mechanism }: Caller): void {
+    const { memory } = this.#parts
+    this.#memory.pool = mechanism === 'none' ? memory.whole : memory.join(principal)
+    if (mechanism !== 'none') this.#cleanups.defer(() => memory.leave(principal))
+  }
+
+  #admit (caller: Caller): void {
+    const { connection, listener } = this.#session
+    const { logins, gateway: { audit } } = this.#parts
+    this.#session.caller = caller
+    this.#isLoggedIn = true
+    this.#cleanups.defer(logins.watch(caller, reason => connection.destroy(reason)))
+    const where = { host: caller.host, listener: listener.name }
+    if (listener.tls === 'expected' && !caller.isTls) {
+      this.#cleanups.defer(audit.insecure({ kind: 'plaintext-client', ...where }))
+    }
+    if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
+  }
+
+  #close (reason: string): false {
+    this.#session.end(reason)
+    return false
+  }
+}

@@ -1,0 +1,62 @@
+/** The connections of a thread that still have to log in. Their number and their time are limited. */
+import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
+import type { Connection } from '../../connection.ts'
+import type { Gateway } from '../../gateway/gateway.ts'
+import { ByAddress } from '../../login/by-address.ts'
+
+export interface StrangerLimits {
+  readonly countMax: number
+  /** The time from the accept, or from the end of the TLS handshake, to the end of the login. */
+  readonly loginMsMax: number
+}
+
+export const strangerLimits: StrangerLimits = { countMax: 1024, loginMsMax: 10_000 }
+
+type Dismiss = (reason: string) => void
+
+export class Strangers {
+  readonly #limits: StrangerLimits
+  readonly #timers: Pick<Gateway, 'onTimer' | 'cancelTimer'>
+  readonly #metrics: MetricRow
+  readonly #waiting = new ByAddress<Dismiss>()
+
+  constructor (limits: StrangerLimits, timers: Pick<Gateway, 'onTimer' | 'cancelTimer'>, row: MetricRow) {
+    this.#limits = limits
+    this.#timers = timers
+    this.#metrics = row
+  }
+
+  /** @returns a function to call when the connection has logged in or closed; further calls have no effect */
+  add (host: string, connection: Pick<Connection, 'destroy'>): () => void {
+    const { countMax, loginMsMax } = this.#limits
+    if (this.#waiting.count >= countMax) this.evict()
+    const remove = (): boolean => {
+      const wasThere = this.#waiting.delete(host, dismiss)
+      this.#timers.cancelTimer(timer)
+      this.#metrics.set(metrics.pendingLogins, this.#waiting.count)
+      return wasThere
+    }
+    const dismiss: Dismiss = reason => {
+      this.#metrics.add(metrics.abandonedLogins)
+      connection.destroy(reason)
+    }
+    const timer = this.#timers.onTimer(loginMsMax, {
+      timeUp: () => {
+        if (remove()) dismiss(`the client did not log in within ${loginMsMax} ms`)
+      }
+    })
+    this.#waiting.add(host, dismiss)
+    this.#metrics.set(metrics.pendingLogins, this.#waiting.count)
+    return remove
+  }
+
+  /**
+   * Closes the oldest connection of the address that has the most.
+   * @returns false if there is none
+   */
+  evict (): boolean {
+    const dismiss = this.#waiting.takeCrowded()
+    dismiss?.('too many connections have not logged in')
+    return dismiss !== undefined
+  }
+}

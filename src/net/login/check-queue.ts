@@ -1,0 +1,81 @@
+/**
+ * Limits the costly checks that a stranger can cause: PBKDF2 for a password, and the signature of a token. They run in
+ * libuv's pool, which also syncs the logs, so a thread runs one at a time and all threads share a few slots.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { ByAddress } from './by-address.ts'
+
+const countMax = 1024
+const bytesMax = 8 * 1024 * 1024
+/** An older check is dropped, because its connection would time out soon after it, or has already gone. */
+const waitMsMax = 5000
+const pollMs = 1
+
+export interface CheckQueueParts {
+  readonly clock: Clock
+  readonly sleep: (delayMs: number) => Promise<void>
+  /** This thread's access to the semaphore of all threads. */
+  readonly slots: { readonly areAllTaken: boolean, take(): boolean, release(): void }
+}
+
+interface Waiting {
+  readonly bytes: number
+  readonly sinceMs: number
+  run(): Promise<void>
+  drop(): void
+}
+
+export class CheckQueue {
+  readonly #parts: CheckQueueParts
+  readonly #waiting = new ByAddress<Waiting>()
+  #bytes = 0
+  #isServing = false
+
+  constructor (parts: CheckQueueParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Runs `check` when it is the address's turn.
+   * @param bytes  the memory that the check holds meanwhile
+   * @returns undefined if the queue was overloaded and dropped the check
+   */
+  async run<Result> (host: string, bytes: number, check: () => Promise<Result>): Promise<Result | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>()
+    this.#waiting.add(host, {
+      bytes,
+      sinceMs: this.#parts.clock.monotonicMs(),
+      run: async () => await check().then(resolve, reject),
+      drop: () => resolve(undefined)
+    })
+    this.#bytes += bytes
+    while (this.#waiting.count > countMax || this.#bytes > bytesMax) {
+      const evicted = this.#waiting.takeCrowded()!
+      this.#bytes -= evicted.bytes
+      evicted.drop()
+    }
+    if (!this.#isServing) this.#serve().catch(reject)
+    return await promise
+  }
+
+  async #serve (): Promise<void> {
+    const { clock, sleep, slots } = this.#parts
+    this.#isServing = true
+    for (let next; (next = this.#waiting.takeNext()) !== undefined;) {
+      this.#bytes -= next.bytes
+      const isLate = (): boolean => clock.monotonicMs() - next.sinceMs > waitMsMax
+      let hasSlot = false
+      while (!isLate() && !(hasSlot = slots.take())) await sleep(pollMs)
+      if (!hasSlot) {
+        next.drop()
+        continue
+      }
+      await next.run()
+      const mayOthersWait = slots.areAllTaken
+      slots.release()
+      // Without a pause, this thread would take the slot again before another one has polled.
+      if (mayOthersWait) await sleep(2 * pollMs)
+    }
+    this.#isServing = false
+  }
+}

@@ -1,0 +1,293 @@
+/**
+ * The one place of a thread at which a client gets its principal, whatever its protocol. It also writes every login to
+ * the audit log, delays failures, and closes the connections of users whose access was withdrawn.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { ListenerConfig } from '../../base/config/listeners.ts'
+import { loginOutcomes, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { isScram, SaslError, type SaslMechanism, type ScramMechanism } from '../../sasl/mechanisms.ts'
+import { readBearer } from '../../sasl/oauth-bearer.ts'
+import { type PlainCredentials, readPlain } from '../../sasl/plain.ts'
+import { ScramServer } from '../../sasl/scram-server.ts'
+import type { Audit } from '../../security/audit.ts'
+import {
+  adminPrincipal,
+  adminUser,
+  type Caller,
+  callerOf,
+  type LoginMechanism,
+  type Origin,
+  originOf,
+  principalOf,
+  userNameProblem
+} from '../../security/caller.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
+import type { PeerCertificate } from '../client-socket.ts'
+import type { Connection } from '../connection.ts'
+import { CheckQueue, type CheckQueueParts } from './check-queue.ts'
+import { Passwords, type StoredUsers } from './passwords.ts'
+import { Tokens } from './tokens.ts'
+import type { Verdict } from './verdict.ts'
+
+/** A rejection takes at least this long. That slows guessing, and hides how long the check itself took. */
+const failureMs = 100
+/** A stranger chooses the name that a failed login leaves in the audit log. */
+const auditedLengthMax = 300
+const noBytes = new Uint8Array(0)
+
+/**
+ * `unavailable` means that the broker cannot decide now. The protocol must then not tell the client that its
+ * credentials are wrong, because many clients never retry after that.
+ */
+export type LoginResult = Accepted | { readonly kind: 'rejected' } | { readonly kind: 'unavailable' }
+
+export interface Accepted {
+  readonly kind: 'accepted'
+  readonly caller: Caller
+  /** The wall-clock time at which the credentials expire, or Infinity. */
+  readonly expiresAtMs: number
+}
+
+/** The server's move in a SASL login. A challenge comes with the function that takes the client's next message. */
+export type SaslStep =
+  { readonly kind: 'challenge', readonly message: Uint8Array, readonly next: Conversation } |
+  (Accepted & { readonly message: Uint8Array }) |
+  Exclude<LoginResult, Accepted>
+
+/** Takes one message of the client, which is borrowed only until the call returns. */
+export type Conversation = (message: Uint8Array) => Promise<SaslStep>
+
+export interface AttemptOptions {
+  /** Accepts a user that this broker has stored even if {@link Logins.isReady} is false. */
+  readonly mayBeStale?: boolean
+  /** The principal that the connection already has, and must keep. */
+  readonly principal?: string | undefined
+}
+
+export interface Users extends StoredUsers {
+  /** Whether the controller has confirmed the users since this broker started. */
+  readonly isCurrent: boolean
+  onChange(listener: (change: Readonly<Record<'users' | 'disconnected', ReadonlySet<string>>>) => void): void
+}
+
+export interface LoginOptions {
+  /** Whether `security.mode` is `on` rather than `migrate`. */
+  readonly isEnforced: boolean
+  readonly listeners: readonly ListenerConfig[]
+  readonly issuer: string
+  readonly audience: string
+}
+
+export interface LoginParts extends CheckQueueParts {
+  readonly users: Users
+  readonly files: SecurityFiles
+  readonly audit: Audit
+  readonly metrics: MetricRow
+}
+
+interface Attempt extends AttemptOptions {
+  readonly origin: Origin
+  readonly mechanism: LoginMechanism
+}
+
+type Close = (reason: string) => void
+
+export class Logins {
+  readonly #options: LoginOptions
+  readonly #parts: LoginParts
+  readonly #clock: Clock
+  readonly #queue: CheckQueue
+  readonly #passwords: Passwords
+  readonly #tokens: Tokens
+  /** The open connections that logged in with a password, by principal. */
+  readonly #watched = new Map<string, Set<Close>>()
+  /** Stops following the security files, which outlive this object if the network actor restarts. */
+  readonly close: () => void
+
+  constructor (options: LoginOptions, parts: LoginParts) {
+    const { users, files, clock } = parts
+    this.#options = options
+    this.#parts = parts
+    this.#clock = clock
+    this.#queue = new CheckQueue(parts)
+    this.#passwords = new Passwords(users, files)
+    const onUnknownKey = (): void => parts.metrics.add(metrics.unknownTokenKeys)
+    this.#tokens = new Tokens({ ...options, files, clock, onUnknownKey })
+    users.onChange(change => {
+      for (const user of change.users) this.#passwords.forget(user)
+      for (const user of change.disconnected) this.#disconnect(user, 'the user was deleted or disconnected')
+    })
+    // The administrator is not in the metadata, so a new password is the only way to end its connections.
+    this.close = files.onChange((current, previous) => {
+      if (current.adminVerifiers !== previous.adminVerifiers) this.#disconnect(adminUser, 'the password has changed')
+    })
+  }
+
+  /** False while a starting broker could still have users or ACLs that were deleted during its absence. */
+  get isReady (): boolean {
+    return this.#parts.users.isCurrent || !this.#options.isEnforced
+  }
+
+  /**
+   * Returns who a client is without a password or token: by its certificate, or by its listener. The mechanism is
+   * `none` if neither says. The caller must check that against `listener.login`, and must check {@link isReady}.
+   */
+  identify (connection: Pick<Connection, 'remote' | 'channel'>, listener: ListenerConfig): Caller {
+    const origin = originOf(connection, listener.name)
+    const { peerCertificate } = connection.channel
+    if (listener.certificate && peerCertificate !== undefined) {
+      const verdict = verdictOnCertificate(peerCertificate, listener)
+      this.#record({ origin, mechanism: 'certificate' }, verdict)
+      if (verdict.failure === undefined) return callerOf(origin, verdict.principal, 'certificate')
+    }
+    return callerOf(origin, listener.principal, listener.login === 'none' ? 'listener' : 'none')
+  }
+
+  async byPassword (origin: Origin, credentials: PlainCredentials, options?: AttemptOptions): Promise<LoginResult> {
+    const attempt: Attempt = { ...options, origin, mechanism: 'PLAIN' }
+    return await this.#decide(attempt, async () => await this.#checkPassword(origin, credentials))
+  }
+
+  async byToken (origin: Origin, token: string, options?: AttemptOptions): Promise<LoginResult> {
+    const attempt: Attempt = { ...options, origin, mechanism: 'OAUTHBEARER' }
+    return await this.#decide(attempt, async () => await this.#checkToken(origin, token))
+  }
+
+  /** Begins a SASL login with a mechanism that the listener offers. */
+  converse (origin: Origin, mechanism: SaslMechanism, options?: AttemptOptions): Conversation {
+    const attempt: Attempt = { ...options, origin, mechanism }
+    if (isScram(mechanism)) return async first => await this.#challenge(attempt, mechanism, first)
+    const check = mechanism === 'PLAIN' ? this.#checkPlain : this.#checkBearer
+    return async message => withMessage(await this.#decide(attempt, async () => await check(origin, message)), noBytes)
+  }
+
+  /**
+   * Calls `close` if the caller's user is deleted or disconnected. Call this in the turn in which the login succeeded.
+   * @returns a function to call when the connection closes
+   */
+  watch ({ principal, mechanism }: Caller, close: Close): () => void {
+    if (mechanism !== 'PLAIN' && !isScram(mechanism)) return () => {}
+    const all = this.#watched.get(principal) ?? new Set()
+    this.#watched.set(principal, all.add(close))
+    return () => {
+      if (all.delete(close) && all.size === 0) this.#watched.delete(principal)
+    }
+  }
+
+  #disconnect (user: string, reason: string): void {
+    for (const close of this.#watched.get(principalOf(user)) ?? []) close(reason)
+  }
+
+  // ---- checks
+
+  async #challenge (attempt: Attempt, mechanism: ScramMechanism, first: Uint8Array): Promise<SaslStep> {
+    let server: ScramServer
+    try {
+      server = new ScramServer(mechanism, first)
+    } catch (error) {
+      return withMessage(await this.#decide(attempt, () => verdictOnError(error)), noBytes)
+    }
+    const { user } = server
+    const verifier = this.#passwords.verifier(user, mechanism)
+    // The challenge may use an outdated verifier even if the users are current by the time of the proof.
+    const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
+    const next: Conversation = async final => {
+      let signature: Uint8Array | undefined
+      const result = await this.#decide(attempt, () => {
+        signature = server.finish(final, verifier)
+        const isRight = signature !== undefined && this.#passwords.isInForce(user, mechanism, verifier)
+        const cause = this.#passwords.has(user, mechanism) ? wrongPassword : `the user has no ${mechanism} credential`
+        return { principal: principalOf(user), failure: isRight ? undefined : cause, isTemporary }
+      })
+      return withMessage(result, signature ?? noBytes)
+    }
+    return { kind: 'challenge', message: server.challenge(verifier), next }
+  }
+
+  readonly #checkPlain = async (origin: Origin, message: Uint8Array): Promise<Verdict> =>
+    await this.#checkPassword(origin, readPlain(message))
+
+  readonly #checkBearer = async (origin: Origin, message: Uint8Array): Promise<Verdict> => {
+    const { token, actsAs } = readBearer(message)
+    const verdict = await this.#checkToken(origin, token)
+    const isSelf = actsAs === '' || [actsAs, `oauth:${actsAs}`].map(principalOf).includes(verdict.principal)
+    return isSelf || verdict.failure !== undefined ? verdict : { ...verdict, failure: 'a user cannot act as another' }
+  }
+
+  async #checkPassword (origin: Origin, credentials: PlainCredentials): Promise<Verdict> {
+    const { user, password } = credentials
+    const passwords = this.#passwords
+    const principal = principalOf(user)
+    if (passwords.isConfirmed(credentials)) return { principal }
+    const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
+    const bytes = user.length + password.length
+    const isRight = await this.#queue.run(origin.host, bytes, async () => await passwords.check(credentials))
+    if (isRight === undefined) return { ...overloaded, principal }
+    const isKnown = passwords.has(user, 'SCRAM-SHA-256') || passwords.has(user, 'SCRAM-SHA-512')
+    return { principal, failure: isRight ? undefined : isKnown ? wrongPassword : 'the user is unknown', isTemporary }
+  }
+
+  async #checkToken (origin: Origin, token: string): Promise<Verdict> {
+    const claim = this.#options.listeners.find(({ name }) => name === origin.listener)?.tokenName
+    const check = async (): Promise<Verdict> => await this.#tokens.check(token, claim)
+    return await this.#queue.run(origin.host, token.length, check) ?? overloaded
+  }
+
+  // ---- decisions
+
+  /** Runs a check, whose first part runs before this returns, and applies the rules that all mechanisms share. */
+  async #decide (attempt: Attempt, check: () => Verdict | Promise<Verdict>): Promise<LoginResult> {
+    const startMs = this.#clock.monotonicMs()
+    let verdict: Verdict
+    try {
+      verdict = this.#restrict(attempt, await check())
+    } catch (error) {
+      verdict = verdictOnError(error)
+    }
+    const kind = this.#record(attempt, verdict)
+    if (kind === 'accepted') {
+      const { principal, expiresAtMs = Infinity } = verdict
+      return { kind, caller: callerOf(attempt.origin, principal, attempt.mechanism), expiresAtMs }
+    }
+    await this.#parts.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
+    return { kind }
+  }
+
+  #restrict ({ mayBeStale = false, principal: before }: Attempt, verdict: Verdict): Verdict {
+    const { principal, failure } = verdict
+    if (failure !== undefined) return verdict
+    if (before !== undefined && before !== principal) return { principal, failure: `the connection is ${before}` }
+    if (this.isReady || mayBeStale || principal === adminPrincipal) return verdict
+    return { principal, failure: 'the broker has not reached the controller since its start', isTemporary: true }
+  }
+
+  #record ({ origin, mechanism }: Attempt, { principal, failure, isTemporary }: Verdict): LoginResult['kind'] {
+    const outcome = failure === undefined ? 'accepted' : isTemporary === true ? 'unavailable' : 'rejected'
+    const audited = failure === undefined ? principal : principal.slice(0, auditedLengthMax)
+    this.#parts.audit.login(
+      { principal: audited, host: origin.host, listener: origin.listener },
+      { mechanism, failure }
+    )
+    this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf(outcome))
+    return outcome
+  }
+}
+
+const wrongPassword = 'the password is wrong'
+const overloaded: Verdict = { principal: '', failure: 'too many logins are waiting', isTemporary: true }
+
+function withMessage (result: LoginResult, message: Uint8Array): SaslStep {
+  return result.kind === 'accepted' ? { ...result, message } : result
+}
+
+function verdictOnError (error: unknown): Verdict {
+  if (error instanceof SaslError) return { principal: '', failure: error.message }
+  throw error
+}
+
+function verdictOnCertificate ({ subject, commonName }: PeerCertificate, { certificateName }: ListenerConfig): Verdict {
+  if (subject === '') return { principal: '', failure: 'the certificate has no subject' }
+  if (certificateName === 'subject') return { principal: principalOf(subject) }
+  if (commonName === undefined) return { principal: '', failure: 'the certificate has not exactly one common name' }
+  return { principal: principalOf(commonName), failure: userNameProblem(commonName) }
+}

@@ -1,0 +1,66 @@
+/**
+ * Divides a thread's memory for partial requests, so that neither strangers nor a single principal can make the other
+ * clients wait for it.
+ */
+import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
+
+/** A login's messages usually arrive within one read and need none of this. */
+const strangerBytesMax = 4 * 1024 * 1024
+const strangerIdleBytesMax = 64 * 1024
+
+export class RequestMemory {
+  /** For connections that have not logged in. */
+  readonly strangers = new FramePool(strangerBytesMax, strangerIdleBytesMax)
+  readonly whole: FramePool
+  readonly #shareBytes: number
+  readonly #shares = new Map<string, { readonly pool: FramePool, connections: number }>()
+
+  constructor (bytesMax: number) {
+    this.whole = new FramePool(bytesMax)
+    this.#shareBytes = bytesMax / 2
+  }
+
+  /** Returns the share that all connections of a principal use, until this one calls {@link leave}. */
+  join (principal: string): FramePool {
+    const share = this.#shares.get(principal) ?? { pool: this.whole.share(this.#shareBytes), connections: 0 }
+    this.#shares.set(principal, share)
+    share.connections++
+    return share.pool
+  }
+
+  leave (principal: string): void {
+    if (--this.#shares.get(principal)!.connections === 0) this.#shares.delete(principal)
+  }
+}
+
+/** The memory of one connection. A login changes its pool, possibly while it holds a buffer of the previous one. */
+export class ConnectionMemory implements FrameMemory {
+  pool: FramePool
+  readonly #lenders = new Map<Uint8Array, FramePool>()
+  #awaited: FramePool | undefined
+
+  constructor (pool: FramePool) {
+    this.pool = pool
+  }
+
+  acquire (bytes: number): Uint8Array | undefined {
+    const buffer = this.pool.acquire(bytes)
+    if (buffer !== undefined) this.#lenders.set(buffer, this.pool)
+    return buffer
+  }
+
+  release (buffer: Uint8Array): void {
+    const lender = this.#lenders.get(buffer)!
+    this.#lenders.delete(buffer)
+    lender.release(buffer)
+  }
+
+  wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
+    this.#awaited = this.pool
+    return this.pool.wait(waiter, wantedBytes, keptBytes)
+  }
+
+  leave (waiter: FrameWaiter): void {
+    this.#awaited?.leave(waiter)
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Checks the JSON Web Tokens of OAUTHBEARER and of HTTP's Bearer scheme. The keys come only from the configured key
+ * set: nothing in a token can name a key of its own or cause a request to another address.
+ */
+import type * as Jose from 'jose'
+import type { Clock } from '../../base/clock.ts'
+import { principalOf, userNameProblem } from '../../security/caller.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
+import type { Verdict } from './verdict.ts'
+
+/** Only asymmetric algorithms, so that a public key cannot serve as a shared secret. */
+const algorithms = ['RS', 'PS', 'ES'].flatMap(family => [256, 384, 512].map(bits => `${family}${bits}`))
+  .concat('EdDSA', 'Ed25519')
+/** How far the issuer's clock may be ahead. A token's expiry gets no such allowance. */
+const skewS = 30
+const subjectPattern = /^\P{Cc}{1,1024}$/u
+
+export interface TokenOptions {
+  readonly issuer: string
+  readonly audience: string
+  readonly files: SecurityFiles
+  readonly clock: Clock
+  /** Asks for a reload of the key set. */
+  readonly onUnknownKey: () => void
+}
+
+export class Tokens {
+  readonly #options: TokenOptions
+  #keys: { readonly text: string, readonly find: Jose.JWTVerifyGetKey } | undefined
+
+  constructor (options: TokenOptions) {
+    this.#options = options
+  }
+
+  /** @param nameClaim  the claim that is a local user name; without one, the principal is `User:oauth:SUBJECT` */
+  async check (token: string, nameClaim: string | undefined): Promise<Verdict> {
+    const jose = await import('jose')
+    const { issuer, audience, files, clock } = this.#options
+    const { jwks, jwksLoadedAtMs = 0 } = files.current
+    if (jwks === undefined) return { principal: '', failure: "the issuer's keys are not loaded", isTemporary: true }
+    try {
+      if (this.#keys?.text !== jwks) this.#keys = { text: jwks, find: jose.createLocalJWKSet(JSON.parse(jwks)) }
+      const { payload } = await jose.jwtVerify(token, this.#keys.find, {
+        issuer,
+        audience,
+        algorithms,
+        requiredClaims: ['exp'],
+        clockTolerance: skewS,
+        currentDate: new Date(clock.wallMs())
+      })
+      return this.#verdictOn(payload, nameClaim)
+    } catch (error) {
+      if (error instanceof jose.errors.JWKSNoMatchingKey) return this.#unknownKey(jose, token, jwksLoadedAtMs)
+      return { principal: '', failure: `the token is invalid: ${problemOf(jose, error)}` }
+    }
+  }
+
+  #verdictOn (claims: Jose.JWTPayload, nameClaim: string | undefined): Verdict {
+    const name = claims[nameClaim ?? 'sub']
+    if (typeof name !== 'string' || !subjectPattern.test(name)) {
+      return { principal: '', failure: `the token has no usable claim ${nameClaim ?? 'sub'}` }
+    }
+    const principal = principalOf(nameClaim === undefined ? `oauth:${name}` : name)
+    const expiresAtMs = claims.exp! * 1000
+    if (expiresAtMs <= this.#options.clock.wallMs()) return { principal, failure: 'the token has expired' }
+    return { principal, expiresAtMs, failure: nameClaim === undefined ? undefined : userNameProblem(name) }
+  }
+
+  /**
+   * An issuer may sign with a new key before this broker has loaded it. Such a token is not rejected, since Java
+   * clients would give up, until the keys are newer than the token. Its unverified claims only select the failure.
+   */
+  #unknownKey (jose: typeof Jose, token: string, loadedAtMs: number): Verdict {
+    let claims: Jose.JWTPayload = {}
+    try {
+      claims = jose.decodeJwt(token)
+    } catch {
+      // A token without readable claims has no issuer.
+    }
+    if (claims.iss !== this.#options.issuer) return { principal: '', failure: 'the token is from another issuer' }
+    const issuedAtS = typeof claims.iat === 'number' ? claims.iat : Infinity
+    const isTemporary = loadedAtMs < (issuedAtS + skewS) * 1000
+    if (isTemporary) this.#options.onUnknownKey()
+    return { principal: '', failure: "the token's key is not among the issuer's keys", isTemporary }
+  }
+}
+
+/** Some of jose's messages quote the token's header, so only those about claims are passed on. */
+function problemOf ({ errors }: typeof Jose, error: unknown): string {
+  if (error instanceof errors.JWTExpired) return 'it has expired'
+  if (error instanceof errors.JWTClaimValidationFailed) return error.message
+  return error instanceof errors.JOSEError ? error.code : "it is malformed, or the issuer's key is unusable"
+}
