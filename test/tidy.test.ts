@@ -112,7 +112,12 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/config/home-path.ts',
     'src/cli/'
   ],
-  'node:fs/promises': ['src/disk/disk.ts', 'src/disk/private-folder.ts', 'src/base/logging/log-file.ts'],
+  'node:fs/promises': [
+    'src/broker/read-security-files.ts',
+    'src/disk/disk.ts',
+    'src/disk/private-folder.ts',
+    'src/base/logging/log-file.ts'
+  ],
   ioredis: ['src/jobs/redis-connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql-connection.ts'],
@@ -128,6 +133,9 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:crypto': [
     'src/cli/security/',
     'src/base/prng.ts',
+    'src/net/tls/',
+    'src/net/peers/link-security.ts',
+    'src/broker/read-security-files.ts',
     'src/sasl/scram-keys.ts',
     'src/jobs/broker-storage.ts',
     'src/disk/folder-lock.ts',

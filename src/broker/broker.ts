@@ -28,12 +28,11 @@ import { raftAddresses } from '../discovery/newcomer.ts'
 import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import { PeerCalls } from '../net/peers/peer-calls.ts'
-import { SocketTransport } from '../net/peers/socket-transport.ts'
+import type { PeerCalls } from '../net/peers/peer-calls.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
-import { nodeScheduler } from '../runtime/scheduler.ts'
+import { peerCalls, shareSecurityFiles, watchSecurityFiles } from './main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
@@ -70,8 +69,6 @@ export interface BrokerHooks {
   readonly signal?: AbortSignal
 }
 
-/** The memory for assembling frames while the broker looks for its cluster. */
-const callBytesMax = 1024 * 1024
 const edge: ReactorSpec = { type: 'network' }
 
 /** A listener of a running broker. */
@@ -147,22 +144,31 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new DisposableStack()
-  const place = findPlace(config, {
-    threads,
-    mayMissJobs,
-    lowerSecurity: lowerSecurity === true,
-    heldPorts,
-    logger: log.logger,
-    signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
-    onProgress: hooks.onStartNews
-  })
-  const init = place.then(found => reactorInit(config, threads, words, logging, found))
+  const mainMetrics = new MetricRow(words, 0)
+  const securityFiles = watchSecurityFiles(config, { logger: log.logger, metrics: mainMetrics, signal: stopped.signal })
+  const place = securityFiles.then(async files =>
+    await findPlace(config, {
+      calls: await peerCalls(config, files, mainMetrics, log.logger),
+      threads,
+      mayMissJobs,
+      lowerSecurity: lowerSecurity === true,
+      heldPorts,
+      logger: log.logger,
+      signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
+      onProgress: hooks.onStartNews
+    })
+  )
+  const init = place.then(async found => ({
+    ...reactorInit(config, threads, words, logging, found),
+    securityFiles: (await securityFiles).current
+  }))
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
       await Supervisor.start({ threads, program: reactorUrl(), init, edge, resourceLimits, onEvent })
     const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
+    shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
       await placeActors(runtime, config, listeners, threads)
@@ -172,7 +178,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         directoryId,
         address: raftAddress ?? { host: '', port: 0 },
         logger: log.logger,
-        metrics: discoveryMetrics(new MetricRow(words, 0))
+        metrics: discoveryMetrics(mainMetrics)
       })
     } catch (error) {
       await runtime.close()
@@ -197,6 +203,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           const stopMs = systemClock.monotonicMs()
           log.logger.info({}, 'RingMQ is stopping')
           endWatch()
+          stopped.abort()
           await discovery.close()
           hooks.onStopProgress?.()
           const clean = await runtime.close()
@@ -265,7 +272,8 @@ interface Place {
 /** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
 async function findPlace (
   config: BrokerConfig,
-  { threads, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
+  { calls, threads, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
+    calls: PeerCalls
     threads: number
     mayMissJobs: boolean
     lowerSecurity: boolean
@@ -294,7 +302,7 @@ async function findPlace (
     const membership = await findMembership({
       config,
       directory,
-      calls: peerCalls(logger),
+      calls,
       logger: withListener(logger, onProgress),
       signal,
       random: cryptoRandom,
@@ -310,14 +318,6 @@ async function findPlace (
 
 function boundListener ({ config: { name, protocol, bind }, port, threadPorts }: ReservedListener): BoundListener {
   return { name, protocol, address: formatAddress({ host: bind.host, port }), port, threadPorts }
-}
-
-function peerCalls (logger: Logger): PeerCalls {
-  return new PeerCalls({
-    transport: new SocketTransport({ assemblyBytesMax: callBytesMax }),
-    scheduler: nodeScheduler,
-    logger
-  })
 }
 
 function reactorInit (

@@ -4,6 +4,7 @@
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
+import { MetricRow } from '../base/metrics/metrics.ts'
 import { cryptoRandom, type RandomSource } from '../base/prng.ts'
 import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
@@ -17,8 +18,10 @@ import { SocketTransport } from '../net/peers/socket-transport.ts'
 import type { Transport } from '../net/peers/transport.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import type { ReactorInit } from './actor-specs.ts'
+import type { ClientTls } from './open-tls.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
+import type { Audit } from '../security/audit.ts'
 import { SecurityFiles } from '../security/security-files.ts'
 
 /** The memory for frames from other brokers that span several reads, for all threads together. */
@@ -44,6 +47,8 @@ export interface ReactorPorts {
   /** Makes discover and join calls to brokers that may not know this one. */
   readonly calls: PeerCallsPort
   listen(options: ListenOptions): Promise<{ close(): void }>
+  /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
+  readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
   http(pages: HttpPages): HttpPort
   decompress(): Promise<Decompress>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
@@ -80,6 +85,19 @@ export function nodePorts (
     transport,
     calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
     listen: async options => await Listener.listen(options),
+    openTls: config.securityDir === '' ? undefined : async audit => {
+      const { openClientTls, secureLinks } = await import('./open-tls.ts')
+      const parts = {
+        files: securityFiles,
+        scheduler: nodeScheduler,
+        metrics: new MetricRow(init.metrics, 1 + thread),
+        logger: log.logger,
+        descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
+      }
+      // Links get the descriptors that clients must leave free.
+      secureLinks(transport, config, { ...parts, descriptorShortage: undefined, audit })
+      return openClientTls(parts)
+    },
     http: pages => new HttpServer(pages),
     // The codecs are loaded by the first search in a batch, so a broker that never opens one does not pay for them.
     decompress: async () => (await import('../record/compression.ts')).decompress,

@@ -47,6 +47,7 @@ import type { OpenedAudit } from './open-audit.ts'
 import type { OpenLogins } from './open-logins.ts'
 import { openJobs } from './open-jobs.ts'
 import { openListener } from './open-listener.ts'
+import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
 import { PartitionFactory } from './partition-factory.ts'
 import { openMetadata, type OpenedMetadata } from './metadata-opening.ts'
@@ -119,7 +120,8 @@ export function reactorProgram (
       const audit = isOff ? undefined : (await import('./open-audit.ts')).openAudit(context, ports)
       const guard = isOff ? undefined : (await import('../net/kafka/rights/rules.ts')).guard
       const logins = isOff ? undefined : (await import('./open-logins.ts')).loginOpener(context, ports)
-      return new Reactor(context, ports, guard, audit, logins).program()
+      const tls = await ports.openTls?.(audit?.audit ?? noAudit)
+      return new Reactor(context, ports, guard, audit, logins, tls).program()
     }
   }
 }
@@ -137,6 +139,7 @@ class Reactor {
   readonly #audit: Audit
   readonly #openedAudit: OpenedAudit | undefined
   readonly #openLogins: OpenLogins | undefined
+  readonly #tls: ClientTls | undefined
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -167,7 +170,8 @@ class Reactor {
     ports: ReactorPorts,
     guard: Guard | undefined,
     audit: OpenedAudit | undefined,
-    logins: OpenLogins | undefined
+    logins: OpenLogins | undefined,
+    tls: ClientTls | undefined
   ) {
     const { init, thread, threads } = context
     const { config } = init
@@ -184,6 +188,7 @@ class Reactor {
     this.#guard = guard
     this.#openedAudit = audit
     this.#openLogins = logins
+    this.#tls = tls
     this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
     this.#reader = new SegmentReader({
@@ -405,9 +410,10 @@ class Reactor {
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
       await this.#ports.sleep(listenPollMs)
     }
-    const accept = config.protocol === 'jobs'
+    const serve = config.protocol === 'jobs'
       ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote, config)
       : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
+    const accept = this.#tls?.before(config, serve) ?? serve
     const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
     if (config.protocol === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
@@ -422,6 +428,7 @@ class Reactor {
     const end = clock.monotonicMs() + drainMs
     if (given > 0) await this.#linger()
     for (const listener of this.#listeners) listener.close()
+    this.#tls?.close()
     this.#kafka?.quiesce()
     this.#jobs?.quiesce()
     while (

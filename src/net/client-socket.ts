@@ -19,6 +19,13 @@ export interface ClientSocket {
   once(event: 'drain' | 'close', listener: () => void): this
 }
 
+/** Node's own socket, or an adapter for one. */
+export interface NodeSocket extends ClientSocket {
+  readonly inner?: net.Socket
+}
+
+export const innerOf = (socket: NodeSocket): net.Socket => socket.inner ?? socket as net.Socket
+
 /** The destination of reads: the socket calls `buffer`, reads into the result, then calls `callback`. */
 export interface ReadInto {
   buffer(): Uint8Array
@@ -46,7 +53,7 @@ export interface Channel {
 export class PreparedHandle {
   readonly fd: number | undefined
   readonly channel: Channel
-  readonly open: (read: ReadInto, ended?: () => void) => ClientSocket
+  readonly open: (read: ReadInto, ended?: () => void) => NodeSocket
 
   constructor (fd: number | undefined, channel: Channel, open: PreparedHandle['open']) {
     this.fd = fd
@@ -76,21 +83,27 @@ export interface ClientSockets {
 /** The idle time after which the operating system sends keep-alive probes. */
 const keepAliveMs = 60_000
 
+/** Opens a handle as {@link ClientSockets.open} describes. */
+export function openSocket (handle: unknown, read: ReadInto, ended?: () => void): NodeSocket {
+  const socket = handle instanceof PreparedHandle ? handle.open(read, ended) : tcpSocket(handle, read, ended)
+  const inner = innerOf(socket)
+  inner.setNoDelay(true)
+  if (ended !== undefined) inner.setKeepAlive(true, keepAliveMs)
+  return socket
+}
+
+/** Wraps a raw handle in a socket. */
+export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void): net.Socket {
+  // `handle` and `onread` together give a server side socket the read-into-own-buffer mode that clients have;
+  // node:net documents it for connect() only, test/net/connection.test.ts notices if that changes.
+  const socket = new net.Socket(
+    { handle, onread: read, allowHalfOpen: ended !== undefined } as unknown as net.SocketConstructorOpts
+  )
+  return ended === undefined ? socket : socket.on('end', ended)
+}
+
 export const nodeSockets: ClientSockets = {
-  open: (handle, read, ended) => {
-    if (handle instanceof PreparedHandle) return handle.open(read, ended)
-    // `handle` and `onread` together give a server side socket the read-into-own-buffer mode that clients have;
-    // node:net documents it for connect() only, test/net/connection.test.ts notices if that changes.
-    const socket = new net.Socket(
-      { handle, onread: read, allowHalfOpen: ended !== undefined } as unknown as net.SocketConstructorOpts
-    )
-    socket.setNoDelay(true)
-    if (ended !== undefined) {
-      socket.setKeepAlive(true, keepAliveMs)
-      socket.on('end', ended)
-    }
-    return socket
-  },
+  open: openSocket,
   afterTurn: callback => {
     setImmediate(callback)
   },

@@ -1,4 +1,3 @@
-import net from 'node:net'
 import { once } from 'node:events'
 import tls from 'node:tls'
 import t from 'tap'
@@ -6,8 +5,8 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { Connection, type ConnectionOwner } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
-import { Listener } from '../../src/net/listener.ts'
 import { until } from '../until.ts'
+import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 
 /** Keeps what a connection brings; `refuse` says how many offers of frames are not admitted first. */
 class Owner implements ConnectionOwner {
@@ -42,39 +41,25 @@ class Owner implements ConnectionOwner {
   }
 }
 
-async function setUp (options: { requestBytesMax?: number, poolBytes?: number, sharedBytes?: number } = {}) {
+async function setUp (
+  kind: SocketKind,
+  options: { requestBytesMax?: number, poolBytes?: number, sharedBytes?: number } = {}
+) {
   const owner = new Owner()
   const pool = new FramePool(options.poolBytes ?? 64 << 20)
   const shared = new Uint8Array(options.sharedBytes ?? 65536)
   const connections: Connection[] = []
-  const listener = await Listener.listen({
-    host: '127.0.0.1',
-    port: 0,
-    reusePort: false,
-    onError: () => {},
-    accept: (handle, remote) => connections.push(new Connection({
-      id: 1,
-      handle,
-      remote,
-      owner,
-      limits: { requestBytesMax: options.requestBytesMax ?? 32 << 20, unsentBytesMax: 1 << 20 },
-      shared,
-      pool,
-      joiner: new WriteJoiner(16384)
-    }))
-  })
-  const client = net.connect(listener.port, '127.0.0.1')
-  await Promise.all([once(client, 'connect'), until(() => connections.length === 1)])
-  return {
+  const { client, close } = await connectedPair(kind, (handle, remote) => connections.push(new Connection({
+    id: 1,
+    handle,
+    remote,
     owner,
+    limits: { requestBytesMax: options.requestBytesMax ?? 32 << 20, unsentBytesMax: 1 << 20 },
+    shared,
     pool,
-    client,
-    connections,
-    close: () => {
-      client.destroy()
-      listener.close()
-    }
-  }
+    joiner: new WriteJoiner(16384)
+  })))
+  return { owner, pool, client, connections, close }
 }
 
 function frame (size: number, fill: number): Buffer {
@@ -92,8 +77,8 @@ async function framesOf (owner: Owner, count: number): Promise<void> {
   })
 }
 
-t.test('frames of all sizes, cut anywhere, arrive whole and in order', async t => {
-  const { owner, pool, client, close } = await setUp()
+testEachSocket('frames of all sizes, cut anywhere, arrive whole and in order', async (t, kind) => {
+  const { owner, pool, client, close } = await setUp(kind)
   const random = seededRandom(7)
   const sizes = [0, 1, 3, 100, 65531, 65532, 65536, 70_000, 1_200_000, 5, 3_000_000, 17, 200_000, 0, 9]
   const frames = sizes.map((size, i) => frame(size, i + 1))
@@ -111,8 +96,8 @@ t.test('frames of all sizes, cut anywhere, arrive whole and in order', async t =
   close()
 })
 
-t.test('a frame that is not admitted is offered again, and nothing is lost behind it', async t => {
-  const { owner, client, close } = await setUp({ sharedBytes: 1000 })
+testEachSocket('a frame that is not admitted is offered again, and nothing is lost behind it', async (t, kind) => {
+  const { owner, client, close } = await setUp(kind, { sharedBytes: 1000 })
   owner.rejections = 5
   owner.onRejected = connection => connection.resume()
   const frames = [frame(10, 1), frame(3000, 2), frame(20, 3), frame(100, 4), frame(40_000, 5)]
@@ -123,8 +108,8 @@ t.test('a frame that is not admitted is offered again, and nothing is lost behin
   close()
 })
 
-t.test('without memory for a frame its connection waits, and goes on when there is some', async t => {
-  const { owner, pool, client, connections, close } = await setUp({ poolBytes: 65536 })
+testEachSocket('without memory for a frame its connection waits, and goes on when there is some', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind, { poolBytes: 65536 })
   const held = pool.acquire(65536)!
   client.write(frame(300_000, 8))
   await until(() => connections[0]!.takeTraffic().read > 0)
@@ -136,8 +121,8 @@ t.test('without memory for a frame its connection waits, and goes on when there 
   close()
 })
 
-t.test('a connection that ends while it waits for memory takes none when there is some', async t => {
-  const { owner, pool, client, connections, close } = await setUp({ poolBytes: 65536 })
+testEachSocket('a connection that ends while it waits for memory takes none when there is some', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind, { poolBytes: 65536 })
   const held = pool.acquire(65536)!
   client.on('error', () => {})
   client.write(frame(300_000, 8))
@@ -153,8 +138,8 @@ t.test('a connection that ends while it waits for memory takes none when there i
   close()
 })
 
-t.test('a request of many times the memory for all requests arrives, if it is alone', async t => {
-  const { owner, client, close } = await setUp({ poolBytes: 65536 })
+testEachSocket('a request of many times the memory for all requests arrives, if it is alone', async (t, kind) => {
+  const { owner, client, close } = await setUp(kind, { poolBytes: 65536 })
   client.on('error', () => {})
   client.write(frame(20 << 20, 8))
   await until(() => owner.frames.length > 0 || owner.closed !== null)
@@ -162,8 +147,8 @@ t.test('a request of many times the memory for all requests arrives, if it is al
   close()
 })
 
-t.test('a connection for whose request there is not even room to wait is closed', async t => {
-  const { owner, pool, client, connections, close } = await setUp({ poolBytes: 65536 })
+testEachSocket('a connection for whose request there is not even room to wait is closed', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind, { poolBytes: 65536 })
   const held = pool.acquire(65536)!
   t.ok(pool.wait({ memoryFree: () => {} }, 1, 65536), 'others wait already')
   client.on('error', () => {})
@@ -182,8 +167,8 @@ t.test('a connection for whose request there is not even room to wait is closed'
   close()
 })
 
-t.test('frames that are not admitted one after the other stay where they are', async t => {
-  const { owner, pool, client, connections, close } = await setUp()
+testEachSocket('frames that are not admitted one after the other stay where they are', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind)
   owner.rejections = 1
   const lent = new Set<number>()
   owner.onRejected = connection => {
@@ -205,7 +190,7 @@ t.test('frames that are not admitted one after the other stay where they are', a
 })
 
 t.test('a client that speaks TLS is named as such', async t => {
-  const { owner, client, close } = await setUp()
+  const { owner, client, close } = await setUp('tcp')
   const closed = new Promise<void>(resolve => {
     owner.onClosed = resolve
   })
@@ -215,26 +200,29 @@ t.test('a client that speaks TLS is named as such', async t => {
   close()
 })
 
-t.test('a length that is too large or negative closes the connection, whatever was promised', async t => {
-  for (const size of [1001, 0x7fffffff, -1, -0x80000000]) {
-    const { owner, pool, client, close } = await setUp({ requestBytesMax: 1000 })
-    const closed = new Promise<void>(resolve => {
-      owner.onClosed = resolve
-    })
-    const bytes = Buffer.alloc(8)
-    bytes.writeInt32BE(size)
-    client.on('error', () => {})
-    client.write(bytes)
-    await closed
-    t.match(owner.closed, /max_request_bytes/)
-    t.equal(owner.frames.length, 0)
-    t.equal(pool.lentBytes, 0)
-    close()
+testEachSocket(
+  'a length that is too large or negative closes the connection, whatever was promised',
+  async (t, kind) => {
+    for (const size of [1001, 0x7fffffff, -1, -0x80000000]) {
+      const { owner, pool, client, close } = await setUp(kind, { requestBytesMax: 1000 })
+      const closed = new Promise<void>(resolve => {
+        owner.onClosed = resolve
+      })
+      const bytes = Buffer.alloc(8)
+      bytes.writeInt32BE(size)
+      client.on('error', () => {})
+      client.write(bytes)
+      await closed
+      t.match(owner.closed, /max_request_bytes/)
+      t.equal(owner.frames.length, 0)
+      t.equal(pool.lentBytes, 0)
+      close()
+    }
   }
-})
+)
 
-t.test('a length that lies costs no more memory than what came', async t => {
-  const { owner, pool, client, connections, close } = await setUp({ requestBytesMax: 100 << 20 })
+testEachSocket('a length that lies costs no more memory than what came', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind, { requestBytesMax: 100 << 20 })
   const head = Buffer.alloc(100)
   head.writeInt32BE(100 << 20)
   client.write(head)
@@ -249,8 +237,8 @@ t.test('a length that lies costs no more memory than what came', async t => {
   close()
 })
 
-t.test('a frame must go on at a pace, and the time of each is its own', async t => {
-  const { owner, client, connections, close } = await setUp()
+testEachSocket('a frame must go on at a pace, and the time of each is its own', async (t, kind) => {
+  const { owner, client, connections, close } = await setUp(kind)
   const connection = connections[0]!
   const came = async (bytes: number): Promise<void> => {
     let left = bytes
@@ -281,8 +269,8 @@ t.test('a frame must go on at a pace, and the time of each is its own', async t 
   close()
 })
 
-t.test('answers leave together at the flush, and memory is given back when they have left', async t => {
-  const { owner, client, connections, close } = await setUp()
+testEachSocket('answers leave together at the flush, and memory is given back when they have left', async (t, kind) => {
+  const { owner, client, connections, close } = await setUp(kind)
   client.write(frame(1, 1))
   await framesOf(owner, 1)
   let released = 0
@@ -317,8 +305,8 @@ t.test('answers leave together at the flush, and memory is given back when they 
   close()
 })
 
-t.test('a client that takes no answers is not read from, until it does', async t => {
-  const { owner, client, connections, close } = await setUp()
+testEachSocket('a client that takes no answers is not read from, until it does', async (t, kind) => {
+  const { owner, client, connections, close } = await setUp(kind)
   client.write(frame(1, 1))
   await framesOf(owner, 1)
   client.pause()

@@ -154,6 +154,10 @@ export const metrics = {
   connections: gauge('connections', 'Open connections', { perThread: true }),
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
+  tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
+  tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),
+  certificateExpiry: gauge('certificate_expiry_seconds', "Unix time at which the broker's certificate expires, or 0"),
+  securityFilesInvalid: gauge('security_files_invalid', 'Changes in security.dir that are invalid and not in use'),
   malformedFrames: counter('malformed_frames_total', 'Connections closed because of a malformed request'),
   orderedRoutingFailures: counter(
     'ordered_routing_failures_total',

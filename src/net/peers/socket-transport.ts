@@ -1,10 +1,12 @@
 /** The production {@link Transport}, on Node's sockets. Each thread has one. */
 import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { channelOf, innerOf, type NodeSocket, openSocket, type ReadInto } from '../client-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from '../frame-cutter.ts'
 import { FramePool } from '../frame-pool.ts'
 import { Listener } from '../listener.ts'
 import { headerBytes, openingBytesMax } from './frames.ts'
+import type { LinkSecurity } from './link-security.ts'
 import type { FrameConnection, FrameHandler, ListenAt, Transport, TransportListener } from './transport.ts'
 
 /** The size of the read buffer that all connections share. Frames within one read are handled without a copy. */
@@ -18,6 +20,9 @@ const keepAliveMs = 10_000
  * The idle memory that is kept for assembling frames. Brokers send messages of up to 1 MiB, unless batches are larger.
  */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
+
+/** The record type and major version with which a TLS handshake begins. */
+const tlsHandshakeStart = 0x1603
 
 const nothing = new Uint8Array(0)
 
@@ -36,6 +41,7 @@ export class SocketTransport implements Transport {
   readonly #pool: FramePool
   readonly #stalledMs: number
   readonly #onAcceptError: (error: Error) => void
+  #security: LinkSecurity | undefined
 
   constructor ({ assemblyBytesMax, stalledMs = 10_000, onAcceptError = () => {} }: SocketTransportOptions) {
     this.#pool = new FramePool(assemblyBytesMax, assemblyIdleBytesMax)
@@ -48,25 +54,39 @@ export class SocketTransport implements Transport {
     return this.#pool.lentBytes
   }
 
+  /** Makes all connections use TLS. Must be called before the first `listen` or `connect`. */
+  secure (security: LinkSecurity): void {
+    this.#security = security
+  }
+
   async listen (at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener> {
+    const security = this.#security
+    const open = (handle: unknown, remote: string): void => {
+      const socket = new SocketConnection(this.#shared, this.#pool, remote, this.#stalledMs)
+      socket.accept(handle, security)
+      socket.handler = accept(socket)
+    }
     const listener = await Listener.listen({
       host: at.host,
       port: at.port,
       reusePort: at.reusePort,
       onError: this.#onAcceptError,
-      accept: (handle, remote) => {
-        const socket = new SocketConnection(this.#shared, this.#pool, remote, this.#stalledMs)
-        socket.accept(handle)
-        socket.handler = accept(socket)
-      }
+      accept: security === undefined ? open : (handle, remote) => security.accept(handle, remote, open)
     })
-    return { port: listener.port, close: async () => listener.close() }
+    return {
+      port: listener.port,
+      close: async () => {
+        listener.close()
+        security?.close()
+      }
+    }
   }
 
   connect (to: HostPort, handler: FrameHandler): FrameConnection {
     const socket = new SocketConnection(this.#shared, this.#pool, formatAddress(to), this.#stalledMs)
     socket.handler = handler
-    socket.connect(to)
+    if (this.#security === undefined) socket.connect(to)
+    else socket.connectSecurely(to, this.#security)
     return socket
   }
 }
@@ -74,7 +94,9 @@ export class SocketTransport implements Transport {
 class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
-  #socket!: net.Socket
+  #socket!: NodeSocket
+  /** Set during the TLS handshake of an outgoing connection, unless this side abandons the connection. */
+  #afterFailedHandshake: (() => void) | undefined
   readonly #cutter: FrameCutter
   readonly #stalledMs: number
   #reason: string | undefined
@@ -95,43 +117,78 @@ class SocketConnection implements FrameConnection, CutterOwner {
     })
   }
 
-  get #onread (): net.OnReadOpts {
+  get #onread (): ReadInto {
     return {
       buffer: () => this.#cutter.buffer,
       callback: (count, buffer) => this.#ending || this.#cutter.take(count, buffer)
     }
   }
 
-  accept (handle: unknown): void {
-    // As for clients, node:net documents `onread` only for connect(). test/net/peers/socket-transport.test.ts notices
-    // if this stops working.
-    this.#take(new net.Socket({ handle, onread: this.#onread } as unknown as net.SocketConstructorOpts))
+  accept (handle: unknown, security: LinkSecurity | undefined): void {
+    this.#take(openSocket(handle, this.#onread))
+    if (!channelOf(handle).isTls) this.#reportPlaintext(security)
     this.#socket.resume()
   }
 
-  connect (to: HostPort): void {
-    this.#take(net.connect({ host: to.host, port: to.port, onread: this.#onread }, () => this.handler.opened()))
+  /** @param security  set if TLS was tried first */
+  connect (to: HostPort, security?: LinkSecurity): void {
+    this.#take(net.connect({ host: to.host, port: to.port, onread: this.#onread }, () => {
+      this.#reportPlaintext(security)
+      this.handler.opened()
+    }))
   }
 
-  #take (socket: net.Socket): void {
-    this.#socket = socket
-    socket.setNoDelay(true)
-    socket.setKeepAlive(true, keepAliveMs)
-    // Node counts a partly sent write as activity, so a slow peer does not time out.
-    socket.setTimeout(this.#stalledMs, () => {
-      if (socket.writableLength > 0) this.destroy(`the peer read nothing for ${this.#stalledMs} ms`)
+  connectSecurely (to: HostPort, security: LinkSecurity): void {
+    const socket = security.dial(to, handle => {
+      this.#afterFailedHandshake = undefined
+      this.#socket = handle.open(this.#onread)
+      this.#socket.resume()
+      this.handler.opened()
     })
-    socket.on('error', (error: NodeJS.ErrnoException) => {
+    this.#take(socket)
+    socket.once('connect', () => {
+      this.#afterFailedHandshake = () => {
+        const cause = this.#reason ?? 'closed by the other side'
+        this.#reason = undefined
+        if (security.allowsPlaintext) return this.connect(to, security)
+        this.#reason = `the TLS handshake failed (${cause}); the peer must run with security.mode migrate or on, ` +
+          "and have the first line of this broker's cluster.secret"
+        this.#handleClose()
+      }
+    })
+  }
+
+  #reportPlaintext (security: LinkSecurity | undefined): void {
+    if (security !== undefined) this.#socket.once('close', security.reportPlaintext(this.remote))
+  }
+
+  #take (socket: NodeSocket): void {
+    this.#socket = socket
+    const inner = innerOf(socket)
+    inner.setNoDelay(true)
+    inner.setKeepAlive(true, keepAliveMs)
+    // Node counts a partly sent write as activity, so a slow peer does not time out.
+    inner.setTimeout(this.#stalledMs).on('timeout', () => {
+      if (inner.writableLength > 0) this.destroy(`the peer read nothing for ${this.#stalledMs} ms`)
+    })
+    inner.on('error', (error: NodeJS.ErrnoException) => {
       this.#reason ??= error.code ?? error.message
       this.#refused ||= error.code === 'ECONNREFUSED'
     })
-    socket.on('close', () => {
-      this.#cutter.close()
-      this.handler.closed({
-        text: this.#reason ?? 'closed by the other side',
-        refused: this.#refused,
-        malformed: this.#malformed
-      })
+    inner.on('close', () => {
+      const afterFailedHandshake = this.#afterFailedHandshake
+      this.#afterFailedHandshake = undefined
+      if (afterFailedHandshake === undefined) this.#handleClose()
+      else afterFailedHandshake()
+    })
+  }
+
+  #handleClose (): void {
+    this.#cutter.close()
+    this.handler.closed({
+      text: this.#reason ?? 'closed by the other side',
+      refused: this.#refused,
+      malformed: this.#malformed
     })
   }
 
@@ -143,7 +200,11 @@ class SocketConnection implements FrameConnection, CutterOwner {
   }
 
   invalidLength (size: number): void {
-    this.#break(`a frame of ${size} bytes (at most ${this.frameBytesMax})`)
+    this.#break(
+      size >>> 16 === tlsHandshakeStart
+        ? 'the peer speaks TLS, which this broker accepts only with security.mode migrate or on and security.links tls'
+        : `a frame of ${size} bytes (at most ${this.frameBytesMax})`
+    )
   }
 
   starved (): void {
@@ -198,6 +259,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
   end (reason: string): void {
     if (this.#ending || this.#socket.destroyed) return
     this.#ending = true
+    this.#afterFailedHandshake = undefined
     this.#reason ??= reason
     // The cutter keeps its memory until the close: the socket's next read goes there.
     this.#socket.end()
@@ -208,6 +270,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   destroy (reason: string): void {
     this.#reason ??= reason
+    this.#afterFailedHandshake = undefined
     this.#socket.destroy()
   }
 }

@@ -1,0 +1,47 @@
+/** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { Logger } from '../base/logging/logger.ts'
+import type { MetricRow } from '../base/metrics/metrics.ts'
+import { PeerCalls } from '../net/peers/peer-calls.ts'
+import { SocketTransport } from '../net/peers/socket-transport.ts'
+import { nodeScheduler } from '../runtime/scheduler.ts'
+import { noAudit } from '../security/audit.ts'
+import { SecurityFiles } from '../security/security-files.ts'
+import type { ReactorInit } from './actor-specs.ts'
+import type { WatchParts } from './security-files-watch.ts'
+
+/** The memory for assembling frames while the broker looks for its cluster. */
+const callBytesMax = 1024 * 1024
+
+/** Reads the files in `security.dir`, and keeps them current. @throws Error  a file is missing or invalid */
+export async function watchSecurityFiles (config: BrokerConfig, parts: WatchParts): Promise<SecurityFiles> {
+  if (config.securityDir === '') return new SecurityFiles()
+  const { SecurityFilesWatch } = await import('./security-files-watch.ts')
+  return (await SecurityFilesWatch.start(config, parts)).files
+}
+
+/** Sends the threads every change of the files since `init` was made. */
+export function shareSecurityFiles (
+  files: SecurityFiles,
+  init: ReactorInit,
+  runtime: { update(init: ReactorInit): Promise<void> }
+): void {
+  const share = (): void => void runtime.update({ ...init, securityFiles: files.current })
+  if (files.current !== init.securityFiles) share()
+  files.onChange(share)
+}
+
+/** Returns the calls with which the broker finds its cluster. They are secured like the links. */
+export async function peerCalls (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  metrics: MetricRow,
+  logger: Logger
+): Promise<PeerCalls> {
+  const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
+  if (config.securityMode !== 'off') {
+    const { secureLinks } = await import('./open-tls.ts')
+    secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics, logger, audit: noAudit })
+  }
+  return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
+}

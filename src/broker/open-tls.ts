@@ -1,0 +1,35 @@
+/** Sets up TLS for a thread's client ports and links. This module is loaded only if the broker has a `security.dir`. */
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { ListenerConfig } from '../base/config/listeners.ts'
+import { type LinkParts, LinkSecurity } from '../net/peers/link-security.ts'
+import type { SocketTransport } from '../net/peers/socket-transport.ts'
+import { Acceptor } from '../net/tls/acceptor.ts'
+import { ClientPorts } from '../net/tls/client-ports.ts'
+
+type Accept = (handle: unknown, remote: string) => void
+
+export interface ClientTls {
+  /** Returns a function that takes a listener's raw handles, and passes to `accept` what the listener allows. */
+  before(listener: ListenerConfig, accept: Accept): Accept
+  /** Closes the connections that have not been passed on yet. */
+  close(): void
+}
+
+export function openClientTls (parts: Omit<LinkParts, 'audit'>): ClientTls {
+  const acceptor = new Acceptor(parts)
+  const ports = new ClientPorts(parts.files, parts.scheduler)
+  return {
+    before: (listener, accept) => {
+      if (listener.tls === 'off') return accept
+      const port = ports.portOf(listener)
+      return (handle, remote) => acceptor.accept(handle, remote, port, accept)
+    },
+    close: () => acceptor.close()
+  }
+}
+
+/** Makes a transport that has no connections yet use TLS, unless the settings want plaintext links. */
+export function secureLinks (transport: SocketTransport, config: BrokerConfig, parts: LinkParts): void {
+  if (config.securityMode === 'off' || config.securityLinks === 'plain') return
+  transport.secure(new LinkSecurity({ allowsPlaintext: config.securityMode === 'migrate' }, parts))
+}

@@ -1,0 +1,133 @@
+/**
+ * Secures the links between brokers with TLS 1.3 and a pre-shared key, which is derived from the cluster secret. No
+ * certificate takes part, so nothing expires, and no client certificate can pass as a broker.
+ */
+import { hkdfSync } from 'node:crypto'
+import type net from 'node:net'
+import tls from 'node:tls'
+import type { HostPort } from '../../base/address.ts'
+import type { Audit } from '../../security/audit.ts'
+import { hostOf } from '../../security/caller.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
+import { PreparedHandle } from '../client-socket.ts'
+import { TlsSocket } from '../tls-socket.ts'
+import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/acceptor.ts'
+import { secureOptions } from '../tls/server-options.ts'
+
+/** OpenSSL ties a key from `pskCallback` to SHA-256. With an empty `ca`, no certificate is trusted. */
+const contextOptions: tls.SecureContextOptions = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256',
+  ca: [],
+  secureOptions
+}
+const secretRemoved = 'its secret was removed from cluster.secret'
+
+interface LinkKey {
+  /** Tells the peer which key is meant. It is sent in plaintext. */
+  readonly identity: string
+  readonly psk: Uint8Array
+}
+
+export interface LinkParts extends AcceptorParts {
+  readonly files: SecurityFiles
+  readonly audit: Pick<Audit, 'insecure'>
+}
+
+export class LinkSecurity implements TlsPort {
+  /** Whether plaintext links are accepted, and dialed if a handshake fails, as brokers without security need. */
+  readonly allowsPlaintext: boolean
+  readonly #audit: LinkParts['audit']
+  readonly #acceptor: Acceptor
+  readonly #context = tls.createSecureContext(contextOptions)
+  readonly #server: tls.Server
+  #keys: readonly LinkKey[] = []
+  /** The identity of the key of each connection that has chosen one. */
+  readonly #identities = new Map<tls.TLSSocket, string>()
+
+  constructor ({ allowsPlaintext }: { readonly allowsPlaintext: boolean }, parts: LinkParts) {
+    this.allowsPlaintext = allowsPlaintext
+    this.#audit = parts.audit
+    this.#acceptor = new Acceptor(parts)
+    this.#server = tls.createServer({
+      ...contextOptions,
+      pskCallback: (socket, identity) => {
+        const key = this.#find(identity)
+        if (key !== undefined) this.#track(socket, key)
+        return key?.psk ?? null
+      }
+    })
+    this.#setSecrets(parts.files.current.clusterSecrets!)
+    parts.files.onChange(({ clusterSecrets }) => this.#setSecrets(clusterSecrets!))
+  }
+
+  accept (handle: unknown, remote: string, accept: Accept): void {
+    this.#acceptor.accept(handle, remote, this, accept)
+  }
+
+  /** @returns the socket, which reports a failure as an error and closes */
+  dial ({ host, port }: HostPort, secured: (handle: PreparedHandle) => void): net.Socket {
+    const key = this.#keys[0]!
+    const socket = tls.connect({ host, port, secureContext: this.#context, pskCallback: () => key }, () => {
+      // A server without the key can complete a handshake with a certificate. Only the key makes it a resumed session.
+      if (!socket.isSessionReused()) socket.destroy(new Error('the peer shows a certificate instead'))
+      else secured(new PreparedHandle(undefined, { isTls: true }, read => new TlsSocket(socket, read)))
+    })
+    this.#track(socket, key)
+    return socket
+  }
+
+  /** Lists a link in the security status, until the returned function is called. */
+  reportPlaintext (remote: string): () => void {
+    return this.#audit.insecure({ kind: 'plaintext-link', host: hostOf(remote), listener: '' })
+  }
+
+  /** Closes the connections whose handshake has not ended. */
+  close (): void {
+    this.#acceptor.close()
+  }
+
+  // ---- TlsPort
+
+  server (): tls.Server {
+    return this.#server
+  }
+
+  plaintext (first: number | undefined): ReturnType<TlsPort['plaintext']> {
+    return this.allowsPlaintext && first !== undefined
+      ? { isTls: false }
+      : 'the peer speaks plaintext on the port for brokers; a broker must run with security.mode migrate or on'
+  }
+
+  secured (socket: tls.TLSSocket): ReturnType<TlsPort['secured']> {
+    return socket.isSessionReused() && this.#find(this.#identities.get(socket)) ? { isTls: true } : secretRemoved
+  }
+
+  explain ({ code }: NodeJS.ErrnoException): string {
+    return `the peer is no broker, or the first line of its cluster.secret is not in this broker's (${code})`
+  }
+
+  // ---- keys
+
+  #find (identity: string | undefined): LinkKey | undefined {
+    return this.#keys.find(key => key.identity === identity)
+  }
+
+  #track (socket: tls.TLSSocket, { identity }: LinkKey): void {
+    if (!this.#identities.has(socket)) socket.once('close', () => this.#identities.delete(socket))
+    this.#identities.set(socket, identity)
+  }
+
+  #setSecrets (secrets: readonly Uint8Array[]): void {
+    this.#keys = secrets.map(secret => ({
+      identity: derive(secret, 'ringmq link identity', 8).toString('hex'),
+      psk: derive(secret, 'ringmq link key', 32)
+    }))
+    for (const [socket, identity] of this.#identities) {
+      if (this.#find(identity) === undefined) socket.destroy(new Error(secretRemoved))
+    }
+  }
+}
+
+const derive = (secret: Uint8Array, purpose: string, bytes: number): Buffer =>
+  Buffer.from(hkdfSync('sha256', secret, '', purpose, bytes))

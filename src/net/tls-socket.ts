@@ -1,0 +1,282 @@
+/**
+ * Gives an established TLS connection the behaviour that clients' connections and links expect of a TCP socket.
+ *
+ * - It reads into the caller's buffers. Node ignores `onread` for a wrapped socket, so this class switches the mode on
+ *   itself. If Node's internals have changed, it copies from `data` events instead.
+ * - A pause takes effect at once. OpenSSL goes on to decrypt the records that it has already read, so they are held
+ *   here, and replayed in a later turn.
+ * - A write can finish synchronously. Node reports that later, but OpenSSL has consumed the bytes when `write` returns.
+ */
+import { EventEmitter } from 'node:events'
+import type net from 'node:net'
+import type { NodeSocket, ReadInto } from './client-socket.ts'
+
+/** OpenSSL's output buffer never shrinks, so the size of a write determines the memory that a connection keeps. */
+const sliceBytes = 64 * 1024
+const recordBytesMax = 16 * 1024
+
+/** Joins short writes into one slice. Its content is consumed at once, so all sockets of a thread share it. */
+const gathered = Buffer.allocUnsafeSlow(sliceBytes)
+/** Receives the records of paused sockets, whose owners may meanwhile move or release their own buffers. */
+const spill = new Uint8Array(recordBytesMax)
+
+type Written = (error?: Error | null) => void
+
+export class TlsSocket extends EventEmitter implements NodeSocket {
+  readonly inner: net.Socket
+  /** The bytes that OpenSSL has not consumed yet. Up to one more slice may wait there for the kernel. */
+  writableLength = 0
+  readonly #read: ReadInto
+  readonly #ended: (() => void) | undefined
+
+  /** Copies of decrypted bytes that wait for a resume. They come from at most one read of the TCP socket. */
+  readonly #held: Uint8Array[] = []
+  #paused = false
+  #isReplayDue = false
+  /** Whether the peer's end of stream waits behind the held bytes. */
+  #isEndHeld = false
+
+  /** The unsent bytes from `#next` on, each followed by its callback if it has one. */
+  readonly #queue: Array<Uint8Array | Written> = []
+  #next = 0
+  #corked = false
+  /** Whether Node has yet to report the last slice. It would keep a further write without consuming it. */
+  #isSending = false
+  /** What to do once the queue is empty. */
+  #closing: 'end' | 'destroySoon' | undefined
+
+  /**
+   * @param inner   a TLS socket that has just completed its handshake, and has delivered no data yet
+   * @param ended   as for `ClientSockets.open`
+   * @param copies  forces the fallback to `data` events, for tests
+   */
+  constructor (inner: net.Socket, read: ReadInto, ended?: () => void, copies = false) {
+    super()
+    this.inner = inner
+    this.#read = read
+    this.#ended = ended
+    // Node would end the connection as soon as the peer does, even if requests are still held.
+    inner.allowHalfOpen = true
+    const direct: ReadInto = {
+      buffer: () => this.#canDeliver() ? read.buffer() : spill,
+      callback: (count, buffer) => this.#handleRecord(count, buffer)
+    }
+    if (copies || !readInto(inner, direct)) {
+      inner.on('data', (chunk: Buffer) => {
+        if (!this.#handleBytes(chunk)) inner.pause()
+      })
+    }
+    inner.on('end', () => {
+      this.#isEndHeld = true
+      if (this.#canDeliver()) this.#handleEnd()
+    })
+    inner.on('error', error => {
+      // Node leaves the socket open after a bad record.
+      inner.destroy()
+      if (this.listenerCount('error') > 0) this.emit('error', error)
+    })
+    inner.on('close', () => this.#handleClose())
+  }
+
+  get destroyed (): boolean {
+    return this.inner.destroyed
+  }
+
+  destroy (): void {
+    this.inner.destroy()
+  }
+
+  // ---- input
+
+  pause (): void {
+    this.#paused = true
+    this.inner.pause()
+  }
+
+  resume (): void {
+    this.#paused = false
+    if (this.#held.length === 0 && !this.#isEndHeld) {
+      this.inner.resume()
+    } else if (!this.#isReplayDue) {
+      // The caller may be in the middle of handling earlier bytes, in the very buffer that the replay would overwrite.
+      this.#isReplayDue = true
+      setImmediate(() => this.#replay())
+    }
+  }
+
+  #canDeliver (): boolean {
+    return !this.#paused && this.#held.length === 0 && !this.inner.destroyed
+  }
+
+  /** @returns false to stop reading */
+  #handleRecord (count: number, buffer: Uint8Array): boolean {
+    if (buffer === spill) return this.#handleBytes(spill.subarray(0, count))
+    if (!this.#canDeliver()) return this.#handleBytes(buffer.subarray(0, count))
+    if (!this.#read.callback(count, buffer)) this.#paused = true
+    return !this.#paused
+  }
+
+  /** Handles borrowed bytes that are not where the reader wants them. @returns false to stop reading */
+  #handleBytes (bytes: Uint8Array): boolean {
+    const delivered = this.#held.length === 0 ? this.#deliver(bytes) : 0
+    if (delivered < bytes.length) this.#held.push(new Uint8Array(bytes.subarray(delivered)))
+    return this.#canDeliver()
+  }
+
+  /** Copies bytes into the reader's buffers until it pauses. @returns how many it took */
+  #deliver (bytes: Uint8Array): number {
+    let at = 0
+    while (at < bytes.length && !this.#paused && !this.inner.destroyed) {
+      const buffer = this.#read.buffer()
+      const count = Math.min(buffer.length, bytes.length - at)
+      buffer.set(bytes.subarray(at, at + count))
+      at += count
+      if (!this.#read.callback(count, buffer)) this.#paused = true
+    }
+    return at
+  }
+
+  #replay (): void {
+    this.#isReplayDue = false
+    const held = this.#held
+    while (held.length > 0) {
+      const delivered = this.#deliver(held[0]!)
+      if (delivered < held[0]!.length) {
+        held[0] = held[0]!.subarray(delivered)
+        return
+      }
+      held.shift()
+    }
+    if (!this.#canDeliver()) return
+    if (this.#isEndHeld) this.#handleEnd()
+    else this.inner.resume()
+  }
+
+  #handleEnd (): void {
+    this.#isEndHeld = false
+    if (this.#ended === undefined) this.end()
+    else this.#ended()
+  }
+
+  // ---- output
+
+  write (bytes: Uint8Array, written?: Written): boolean {
+    const isIdle = !this.#isSending && !this.#corked && this.#queue.length === 0
+    if (isIdle && written === undefined && bytes.length > 0 && bytes.length <= sliceBytes) {
+      this.#send(bytes)
+      return true
+    }
+    if (bytes.length > 0) this.#queue.push(bytes)
+    if (written !== undefined) this.#queue.push(written)
+    this.writableLength += bytes.length
+    this.#pump()
+    return this.writableLength === 0
+  }
+
+  cork (): void {
+    this.#corked = true
+  }
+
+  uncork (): void {
+    this.#corked = false
+    this.#pump()
+  }
+
+  end (): void {
+    this.#closing ??= 'end'
+    this.#pump()
+  }
+
+  destroySoon (): void {
+    this.#closing = 'destroySoon'
+    this.#pump()
+  }
+
+  /** Sends the next slice, unless one is in flight. */
+  #pump (): void {
+    if (this.#isSending || this.#corked || this.inner.destroyed) return
+    const queue = this.#queue
+    this.#passCallbacks()
+    if (this.#next < queue.length) this.#send(this.#takeSlice())
+    this.#passCallbacks()
+    // A queue that never becomes empty must not grow. Shifting for each write would be quadratic.
+    if (2 * this.#next >= queue.length) {
+      queue.copyWithin(0, this.#next).length -= this.#next
+      this.#next = 0
+    }
+    if (queue.length === 0 && this.#closing !== undefined) this.inner[this.#closing]()
+  }
+
+  #passCallbacks (): void {
+    for (let entry = this.#queue[this.#next]; typeof entry === 'function'; entry = this.#queue[++this.#next]) {
+      process.nextTick(entry)
+    }
+  }
+
+  /** Takes up to one slice off the queue. Each slice costs a system call, so short writes are joined by a copy. */
+  #takeSlice (): Uint8Array {
+    const { length } = this.#queue[this.#next] as Uint8Array
+    if (length >= sliceBytes || length === this.writableLength) return this.#take(sliceBytes)
+    let filled = 0
+    while (filled < sliceBytes && this.writableLength > 0) {
+      this.#passCallbacks()
+      const bytes = this.#take(sliceBytes - filled)
+      gathered.set(bytes, filled)
+      filled += bytes.length
+    }
+    return gathered.subarray(0, filled)
+  }
+
+  /** Takes up to `bytesMax` off the first write in the queue. */
+  #take (bytesMax: number): Uint8Array {
+    let bytes = this.#queue[this.#next] as Uint8Array
+    if (bytes.length <= bytesMax) {
+      this.#next++
+    } else {
+      this.#queue[this.#next] = bytes.subarray(bytesMax)
+      bytes = bytes.subarray(0, bytesMax)
+    }
+    this.writableLength -= bytes.length
+    return bytes
+  }
+
+  #send (slice: Uint8Array): void {
+    this.#isSending = true
+    this.inner.write(slice, this.#handleSent)
+  }
+
+  readonly #handleSent = (error?: Error | null): void => {
+    if (error != null) return // the socket closes
+    this.#isSending = false
+    if (this.#queue.length === 0 && this.#closing === undefined) return
+    this.#pump()
+    if (this.writableLength === 0) this.emit('drain')
+  }
+
+  #handleClose (): void {
+    this.#held.length = 0
+    for (const entry of this.#queue.splice(0).slice(this.#next)) {
+      if (typeof entry === 'function') entry(new Error('the connection is closed'))
+    }
+    this.emit('close')
+  }
+}
+
+/** The private fields in which a socket keeps its `onread` option; empty if this version of Node has none. */
+let onreadFields: Partial<Record<string, symbol>> | undefined
+
+/**
+ * Does what Node does for the option `onread`. None of this is documented; test/net/tls-socket.test.ts notices if it
+ * stops working.
+ * @returns false if the socket is unchanged, because Node's internals are not as expected
+ */
+function readInto (socket: net.Socket, { buffer, callback }: ReadInto): boolean {
+  onreadFields ??= Object.fromEntries(Object.getOwnPropertySymbols(socket).map(field => [field.description, field]))
+  const { kBuffer, kBufferCb, kBufferGen } = onreadFields!
+  const { _handle: handle } = socket as { _handle?: { useUserBuffer?: (buffer: Uint8Array) => void } }
+  if (!kBuffer || !kBufferCb || !kBufferGen || handle?.useUserBuffer === undefined) return false
+  const first = buffer()
+  Object.assign(socket, { [kBuffer]: first, [kBufferCb]: callback, [kBufferGen]: buffer })
+  handle.useUserBuffer(first)
+  return true
+}

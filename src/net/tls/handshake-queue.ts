@@ -1,0 +1,97 @@
+/**
+ * Limits the time that a thread spends on TLS handshakes. One costs a millisecond or more, anybody can request it, and
+ * half a second of silence starts elections.
+ *
+ * Handshakes get their turns round-robin by address, and a quarter of the thread's time. After its turn a handshake
+ * goes on reading, and its peer decides when the remaining work is due. So only a few may read at once: if others
+ * wait, the one that has read longest is suspended, and queues for another turn.
+ */
+import type { Scheduler } from '../../runtime/scheduler.ts'
+
+const timeShare = 1 / 4
+/** The work that may be done without a rest, after an idle period. */
+const burstMs = 10
+/** A first turn counts at least this much, because some work follows that cannot be measured. */
+const firstTurnMsMin = 1
+/** A turn that took longer was interrupted by the operating system or the garbage collector. */
+const turnMsMax = 10
+export const readingMax = 32
+/** The time for which a handshake reads before it can be suspended. */
+const readingMsMin = 4
+
+export interface Handshake {
+  readonly host: string
+  /** Begins the handshake. Its work is done by the end of the callbacks that it schedules with `process.nextTick`. */
+  begin(): void
+  pause(): void
+  resume(): void
+}
+
+export class HandshakeQueue {
+  readonly #scheduler: Scheduler
+  /** The address that is served next comes first. */
+  readonly #waiting = new Map<string, Set<Handshake>>()
+  /** The time of each reading handshake's last turn, oldest first. */
+  readonly #reading = new Map<Handshake, number>()
+  readonly #begun = new WeakSet<Handshake>()
+  #restUntil = -Infinity
+  #isServing = false
+
+  constructor (scheduler: Scheduler) {
+    this.#scheduler = scheduler
+  }
+
+  /** Queues a handshake that is not reading. Its turn comes after this call has returned. */
+  add (handshake: Handshake): void {
+    const { host } = handshake
+    this.#waiting.set(host, (this.#waiting.get(host) ?? new Set()).add(handshake))
+    if (this.#isServing) return
+    this.#isServing = true
+    this.#scheduler.afterTurn(this.#serve)
+  }
+
+  /** Forgets a handshake that has ended. */
+  remove (handshake: Handshake): void {
+    this.#reading.delete(handshake)
+    const same = this.#waiting.get(handshake.host)
+    if (same?.delete(handshake) === true && same.size === 0) this.#waiting.delete(handshake.host)
+  }
+
+  readonly #serve = (): void => {
+    this.#isServing = this.#waiting.size > 0
+    if (!this.#isServing) return
+    const { clock } = this.#scheduler
+    const now = clock.monotonicMs()
+    const [longest, since = -Infinity] = this.#reading.size < readingMax ? [] : this.#reading.entries().next().value!
+    const waitMs = Math.max(this.#restUntil, since + readingMsMin) - now
+    if (waitMs > 0) {
+      this.#scheduler.later(waitMs, this.#serve)
+      return
+    }
+    const next = this.#takeNext()
+    if (longest !== undefined) {
+      this.#reading.delete(longest)
+      longest.pause()
+      this.add(longest)
+    }
+    this.#reading.set(next, now)
+    const isFirst = !this.#begun.has(next)
+    this.#begun.add(next)
+    if (isFirst) next.begin()
+    else next.resume()
+    process.nextTick(() => {
+      const costMs = Math.min(Math.max(clock.monotonicMs() - now, isFirst ? firstTurnMsMin : 0), turnMsMax)
+      this.#restUntil = Math.max(this.#restUntil, now - burstMs / timeShare) + costMs / timeShare
+      this.#serve()
+    })
+  }
+
+  #takeNext (): Handshake {
+    const [host, same] = this.#waiting.entries().next().value!
+    const next = same.values().next().value!
+    same.delete(next)
+    this.#waiting.delete(host)
+    if (same.size > 0) this.#waiting.set(host, same)
+    return next
+  }
+}

@@ -1,0 +1,31 @@
+/** The protocol versions, ciphers and options with which the broker serves TLS. */
+import { constants } from 'node:crypto'
+import type tls from 'node:tls'
+import type { TlsFiles } from '../../security/security-files.ts'
+
+/** Only suites with forward secrecy and authenticated encryption. AES-128 comes first, because it costs least. */
+const ciphers = [
+  'TLS_AES_128_GCM_SHA256',
+  'TLS_AES_256_GCM_SHA384',
+  'TLS_CHACHA20_POLY1305_SHA256',
+  'ECDHE+AESGCM+AES128',
+  'ECDHE+AESGCM',
+  'ECDHE+CHACHA20'
+].join(':')
+
+/** A resumed session would skip the checks of certificates and keys. Node resumes only from tickets by default. */
+export const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
+
+/** Returns the options for client ports. `ca` is never absent, which would make Node trust the public authorities. */
+export function serverOptions ({ cert, key, ca, crl }: Omit<TlsFiles, 'certificates'>): tls.SecureContextOptions {
+  return {
+    cert,
+    key,
+    ca: [...ca],
+    crl: [...crl],
+    minVersion: 'TLSv1.2',
+    ciphers,
+    honorCipherOrder: true,
+    secureOptions
+  }
+}
