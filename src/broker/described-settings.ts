@@ -2,8 +2,10 @@
  * Translates the broker's configuration into Kafka's settings, for DescribeConfigs of brokers and for the defaults of
  * topics.
  */
-import { formatAddress } from '../base/address.ts'
+import type { AdvertisedListener } from '../actors/controller/messages.ts'
+import { formatAddress, type HostPort } from '../base/address.ts'
 import { type BrokerConfig, brokerConfig } from '../base/config/config.ts'
+import { defaultListenerName, type ListenerConfig, listenersOf } from '../base/config/listeners.ts'
 import type { DescribedSetting, ValueType } from '../base/config/setting-value.ts'
 import { topicSettings } from '../base/config/topic-config.ts'
 import type { BrokerIdentity } from '../net/kafka/request-context.ts'
@@ -53,13 +55,13 @@ const constants: ReadonlyArray<[name: string, type: ValueType, value: string, do
   ['delete.topic.enable', 'boolean', 'true', 'Topics can be deleted.'],
   ['auto.leader.rebalance.enable', 'boolean', 'true', 'A broker that comes back leads its partitions again.'],
   ['controlled.shutdown.enable', 'boolean', 'true', 'A broker that stops hands its partitions over first.'],
-  ['authorizer.class.name', 'string', '', 'There is no authorization.'],
   ['inter.broker.protocol.version', 'string', '4.3', 'The Kafka version that clients may assume.']
 ]
 
 export function describedSettings (
   config: BrokerConfig,
-  { nodeId, host, port }: BrokerIdentity
+  { nodeId, host, port }: BrokerIdentity,
+  advertised: readonly AdvertisedListener[] = []
 ): ReadonlyMap<string, DescribedSetting> {
   const defaults = brokerConfig()
   const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback'> => ({
@@ -73,21 +75,33 @@ export function describedSettings (
     fallback: null,
     doc
   })
+  const listeners = listenersOf(config).filter(({ protocol }) => protocol === 'kafka')
+  const listed = (addressOf: (listener: ListenerConfig) => HostPort): string =>
+    listeners.map(listener => `${kafkaName(listener)}://${formatAddress(addressOf(listener))}`).join()
   const settings: DescribedSetting[] = [
     own('node.id', 'int', String(nodeId), 'The id of this broker.'),
     own('broker.id', 'int', String(nodeId), 'The id of this broker.'),
     own(
       'listeners',
       'list',
-      `PLAINTEXT://${formatAddress({ host: config.bindAddr, port: config.bindPort })}`,
+      listed(({ bind }) => bind),
       'Where the broker listens.'
     ),
     own(
       'advertised.listeners',
       'list',
-      `PLAINTEXT://${formatAddress({ host, port })}`,
+      listed(({ name }) => advertised.find(other => other.name === name) ?? { host, port }),
       'Where clients are told to connect.'
     ),
+    {
+      ...own(
+        'authorizer.class.name',
+        'string',
+        config.securityMode === 'off' ? '' : 'ringmq',
+        'Empty if the broker has no ACLs, because security is off.'
+      ),
+      fallback: ''
+    },
     ...others.map(([name, type, setting, doc]) => ({ name, type, ...ofConfig(setting), doc })),
     ...constants.map(([name, type, value, doc]) => ({ name, type, value, fallback: value, doc })),
     ...topicSettings.flatMap(({ brokerWide, type, fallback, doc }) =>
@@ -102,6 +116,13 @@ export function describedSettings (
     )
   ]
   return new Map(settings.map(setting => [setting.name, setting]))
+}
+
+/** Returns the listener's name. As in Kafka's default configuration, the first is named after its security protocol. */
+function kafkaName ({ name, tls, mechanisms }: ListenerConfig): string {
+  if (name !== defaultListenerName) return name.toUpperCase()
+  const hasTls = tls === 'required' || tls === 'expected'
+  return `${mechanisms.length > 0 ? 'SASL_' : ''}${hasTls ? 'SSL' : 'PLAINTEXT'}`
 }
 
 const text = (value: Value): string | null => value === '' ? null : String(value)

@@ -24,11 +24,11 @@ export const reachableThreads = (
     : { ports: threadPorts, threadOf: actor => threadOf(system.placement.lookup(actor)) }
 
 export function requestSettings (context: ThreadContext<ReactorInit>, logger: Logger): Settings {
-  const { init: { config, broker, logger: { sharedLevel } }, thread, system } = context
+  const { init: { config, broker, listeners, logger: { sharedLevel } }, thread, system } = context
   return {
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
-    brokerSettings: describedSettings(config, broker),
+    brokerSettings: describedSettings(config, broker, listeners),
     logLevel: sharedLevel === undefined ? undefined : announced(new SharedLevel(sharedLevel), logger),
     topicDefaults: {
       ...compressionDefaults(config),

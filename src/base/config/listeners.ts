@@ -167,7 +167,7 @@ export function listenersOf (settings: ListenerSettings): ListenerConfig[] {
 function readEntry (entry: ListenerEntry, index: number, problems: string[]): Fields {
   const given = new Map<string, Given>()
   const place = (key: string): string => `listeners[${index}].${key}`
-  for (const [key, value] of Object.entries({ name: '', ...entry as object })) {
+  for (const [key, value] of Object.entries({ ...entry, name: entry.name ?? '' })) {
     if (!Object.hasOwn(fields, key)) problems.push(`${place(key)}: unknown key${suggestion(key, Object.keys(fields))}`)
     else if (value !== undefined) given.set(key, { value, from: 'listeners', typed: place(key) })
   }

@@ -14,13 +14,11 @@ import {
 } from '../../base/config/config.ts'
 import { type Setting, withoutEffect } from '../../base/config/setting.ts'
 import { type Command, Option } from 'commander'
-import type { Broker } from '../../broker/broker.ts'
 import { collectStartGarbage } from '../../runtime/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
-import { version } from '../../base/package-version.ts'
-import { programName } from '../command-line.ts'
+import { banner } from './banner.ts'
 
 /** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
@@ -162,26 +160,6 @@ function startFailure (error: NodeJS.ErrnoException & { readonly port?: number }
     default:
       return new CliError(`cannot start: ${error.message}`)
   }
-}
-
-function banner (config: BrokerConfig, { address, port, jobsPort, threads, threadPorts }: Broker): string {
-  const here = ['0.0.0.0', '::'].includes(config.bindAddr) ? `127.0.0.1:${port}` : address
-  const broker = here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
-  return [
-    `RingMQ ${version} is ready on ${address}`,
-    `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : resolve(config.dataDir)}`,
-    `  flush    ${config.logFlush}`,
-    `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
-    `  health   curl http://${here}/health`,
-    ...jobsPort === 0 ? [] : [`  jobs     clients of beanstalkd on port ${jobsPort}`],
-    ...config.deduplicationEnabled
-      ? ['  dedup    new topics store equal messages only once (deduplication_enabled)']
-      : [],
-    'Try next, in another terminal:',
-    `  ${programName} create-topic --topic demo --partitions 3${broker}`,
-    `  ${programName} produce --topic demo --message 'hello' --count 5${broker}`,
-    `  ${programName} consume --topic demo${broker}`
-  ].join('\n')
 }
 
 const camelCase = (name: string): string => name.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())

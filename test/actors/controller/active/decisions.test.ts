@@ -15,7 +15,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import { compactionLevel, dedupLevel } from '../../../../src/base/versions.ts'
+import { compactionLevel, dedupLevel, securityLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
@@ -361,6 +361,31 @@ t.test('a founder has its place before it registers, by its folder', async t => 
     { errorCode: 0, nodeId: 2, member: 4 },
     'its disk was erased before'
   )
+})
+
+t.test('listeners are registered from their feature level on', async t => {
+  const state = cluster(3)
+  const context = { state, isReachable: () => true }
+  const listeners = [{ name: 'outside', host: 'b2.example', port: 19092, threadPorts: [19093] }]
+  const features = { min: 1, max: securityLevel }
+  const register = (change: object) =>
+    decideRegistration(
+      { kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2, { features, ...change }) },
+      context
+    )
+  t.notOk('listeners' in register({ listeners }).record!)
+  state.apply(register({ listeners }).record!)
+  t.equal(register({ listeners }).record, undefined, 'the broker does not register again and again')
+  state.apply({ kind: 'feature-finalized', level: securityLevel })
+  state.apply(register({ listeners }).record!)
+  t.same(state.brokers.get(node(2))!.listeners, listeners)
+  t.equal(register({ listeners }).record, undefined)
+  t.equal(decideJoin(registration(2, { features }), context).record, undefined, 'a repeated join keeps them')
+  for (const malformed of [null, 'x', [null], [{ ...listeners[0], port: -1 }], [{ ...listeners[0], threadPorts: 1 }]]) {
+    t.equal(register({ listeners: malformed }).errorCode, ErrorCode.INVALID_REQUEST)
+  }
+  state.apply(register({}).record!)
+  t.equal(state.brokers.get(node(2))!.listeners, undefined)
 })
 
 t.test('who votes for the metadata', async t => {

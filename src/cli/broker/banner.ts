@@ -1,0 +1,54 @@
+/** The text that `ringmq broker` prints when it is ready: where it listens, and which commands to try. */
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { formatAddress, isWildcard } from '../../base/address.ts'
+import type { BrokerConfig } from '../../base/config/config.ts'
+import { defaultJobsListenerName, type ListenerConfig, listenersOf } from '../../base/config/listeners.ts'
+import { version } from '../../base/package-version.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { programName, shellWord } from '../command-line.ts'
+
+export function banner (config: BrokerConfig, broker: Broker): string {
+  const { address, port, threads, threadPorts } = broker
+  const here = isWildcard(config.bindAddr) ? `127.0.0.1:${port}` : address
+  const listeners = listenersOf(config)
+  const first = listeners[0]!
+  const needsProfile = first.login === 'required' || first.tls === 'required'
+  const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
+  return [
+    `RingMQ ${version} is ready on ${address}`,
+    `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : resolve(config.dataDir)}`,
+    `  flush    ${config.logFlush}`,
+    `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
+    ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
+    `  health   curl http://${here}/health`,
+    ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>
+      name === defaultJobsListenerName
+        ? `  jobs     clients of beanstalkd on port ${port}`
+        : `  listener ${name}: ${protocol} on ${address}, ${policy(listeners.find(other => other.name === name)!)}`
+    ),
+    ...config.deduplicationEnabled
+      ? ['  dedup    new topics store equal messages only once (deduplication_enabled)']
+      : [],
+    'Try next, in another terminal:',
+    ...first.login === 'required' ? [`  ${programName} whoami${target}`] : [],
+    `  ${programName} create-topic --topic demo --partitions 3${target}`,
+    `  ${programName} produce --topic demo --message 'hello' --count 5${target}`,
+    `  ${programName} consume --topic demo${target}`
+  ].join('\n')
+}
+
+function policy ({ tls, login, principal, mechanisms, certificate }: ListenerConfig): string {
+  const ways = [...mechanisms, ...certificate ? ['certificate'] : []].join(', ')
+  return [
+    tls === 'required' ? 'TLS' : tls === 'off' ? 'no TLS' : 'TLS or plaintext',
+    login === 'none' ? `clients are ${principal}` : `${login === 'required' ? '' : 'optional '}login by ${ways}`
+  ].join(', ')
+}
+
+/** `ringmq security init` writes the administrator's profile beside the brokers' folder, for port 9092 by default. */
+function profileFlags ({ securityDir }: BrokerConfig, { host, port }: Broker): string {
+  const file = join(securityDir, '..', 'profile.yaml')
+  const profile = existsSync(file) ? shellWord(resolve(file)) : 'PROFILE'
+  return ` --profile ${profile}${port === 9092 ? '' : ` --broker ${formatAddress({ host, port })}`}`
+}
