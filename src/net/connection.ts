@@ -361,6 +361,8 @@ export class Connection implements CutterOwner {
       isTls(bytes, start)
         ? 'the client speaks TLS and this port does not; ' +
           'turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
+        : this.#limits.requestBytesMax === 0
+        ? 'this listener serves only HTTP'
         : this.#cutter.claimBytesMax === 0
         ? `a frame of ${size} bytes before the login`
         : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`

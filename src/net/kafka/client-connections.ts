@@ -106,13 +106,15 @@ export class ClientConnections {
 
   #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig): Session {
     const { gateway, logins } = this.#parts
+    // No Kafka request fits into zero bytes, so only HTTP gets through.
+    const limits = listener.protocol === 'http' ? { ...this.#options.limits, requestBytesMax: 0 } : this.#options.limits
     const create = (pool: FrameMemory): Session =>
       new Session(host, gateway, this.#writer, listener, owner => new Connection({
         id: this.#next++,
         handle,
         remote,
         owner,
-        limits: this.#options.limits,
+        limits,
         shared: this.#shared,
         pool,
         joiner: this.#joiner,
