@@ -31,6 +31,8 @@ export function openJobs (
     total
   }: OpenJobsOptions
 ): JobsServer {
+  const { logins, rights, audit } = gateway
+  const security = init.config.securityMode === 'off' ? undefined : { logins: logins!, rights: rights!, audit }
   const server = new JobsServer(
     {
       connectionsMax: init.config.maxConnections,
@@ -45,8 +47,11 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets }
+    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets, security }
   )
+  gateway.security?.onChange(({ acls }) => {
+    if (acls) server.checkRights()
+  })
   gateway.attach(server)
   return server
 }

@@ -1,5 +1,6 @@
 /** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
+import type { TubeRights } from '../actors/jobs/job-access.ts'
 import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
 import { readsOf } from '../actors/pending/reads.ts'
@@ -67,6 +68,8 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly leaders: LostLeaders
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
+  /** Undefined if security is off. */
+  readonly tubeRights: TubeRights | undefined
 }
 
 export class PartitionFactory {
@@ -268,6 +271,7 @@ export class PartitionFactory {
         traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
         holdsJobs: heldBy(spec) === jobsTopic.holds,
         jobLimits,
+        tubeRights: this.#options.tubeRights,
         featureLevel: this.#options.featureLevel,
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),

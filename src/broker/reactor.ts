@@ -30,6 +30,7 @@ import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
 import { remoteKinds } from './remote-kinds.ts'
+import { brokerSecurity, tubeRights } from './broker-security.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
@@ -253,7 +254,8 @@ class Reactor {
       leaders: this.#leaders,
       logger: this.#logger,
       every: ports.every,
-      featureLevel
+      featureLevel,
+      tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway)
     })
   }
 
@@ -345,6 +347,7 @@ class Reactor {
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),
+      security: brokerSecurity(init, this.#ports.securityFiles, this.#total),
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {

@@ -2,6 +2,8 @@
  * The interface through which a thread reports security events. No method throws or waits, and every method is cheap
  * enough for events that a client can cause at any rate. Callers must not pass secrets.
  */
+import type { ListenerConfig } from '../base/config/listeners.ts'
+import type { Caller } from './caller.ts'
 
 /** The client that caused an event. */
 export interface AuditedClient {
@@ -48,6 +50,14 @@ export interface InsecureConnection {
   readonly host: string
   /** The name of the listener, or empty for a link. */
   readonly listener: string
+}
+
+/** Returns the reasons for which `on` would reject a client that this listener accepts in the mode `migrate`. */
+export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): Array<InsecureConnection['kind']> {
+  return [
+    ...tls === 'expected' && !caller.isTls ? ['plaintext-client' as const] : [],
+    ...login === 'expected' && caller.mechanism === 'none' ? ['anonymous-client' as const] : []
+  ]
 }
 
 /** Connections or denials of one kind that the mode `migrate` has tolerated. A field that does not apply is empty. */

@@ -12,6 +12,7 @@ import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { ResponseQueue, type OpenCommand } from './response-queue.ts'
 import { responses, words, type ResponseText } from './response-text.ts'
+import type { CommandRights } from './command-rights.ts'
 import { readCommand, type Command } from './commands.ts'
 import type { JobRequester, JobRequestBody } from './jobs-port.ts'
 import type { Line } from './line.ts'
@@ -56,9 +57,13 @@ export interface ClientLine {
 export class Client implements JobRequester {
   readonly #host: ClientHost
   readonly #connection: ClientLine
+  /** Undefined if security is off. */
+  readonly #rights: CommandRights | undefined
   readonly #queue = new ResponseQueue(commandsMax)
   readonly #reservations = new Reservations()
   #used = defaultTube
+  /** The tube that counts this client as a user. It differs from {@link #used} after a denied `use`. */
+  #referenced = defaultTube
   /** The watched tubes. The array is replaced, never mutated, because requests in flight refer to it. */
   #watched = initiallyWatched
   /** The kinds of all commands that began since the last time no command was in flight. */
@@ -74,7 +79,8 @@ export class Client implements JobRequester {
   #hasLeft = false
   #isShutdown = false
 
-  constructor (host: ClientHost, connection: ClientLine) {
+  constructor (host: ClientHost, connection: ClientLine, rights: CommandRights | undefined) {
+    this.#rights = rights
     this.#host = host
     this.#connection = connection
     host.tubes.change(defaultTube, 1, 1)
@@ -94,6 +100,15 @@ export class Client implements JobRequester {
   /** Ends the reserves that are waiting for a job, and keeps later reserves from waiting. */
   stopWaiting (): void {
     this.#mayWait = false
+    this.#endClaims()
+  }
+
+  /** Sends a waiting reserve again if a change of the ACLs affects its tubes. */
+  checkRights (): void {
+    if (this.#queue.count > 0 && this.#rights?.hasOtherTubes(this.#watched) === true) this.#endClaims()
+  }
+
+  #endClaims (): void {
     this.#queue.eachOpen(({ name, token }) => {
       if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token })
     })
@@ -116,7 +131,7 @@ export class Client implements JobRequester {
     this.#abandon(claims, true)
     this.#abandon(this.#reservations.tokens(), isShutdown)
     const { tubes, metrics: row } = this.#host
-    tubes.change(this.#used, -1, 0)
+    tubes.change(this.#referenced, -1, 0)
     for (const tube of this.#watched) tubes.change(tube, 0, -1)
     if (this.#isProducer) row.add(metrics.jobProducers, -1)
     if (this.#isWorker) row.add(metrics.jobWorkers, -1)
@@ -217,7 +232,7 @@ export class Client implements JobRequester {
 
   /** @param memory  a pool buffer that starts with the body; this object owns it from now on */
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
-    const { pool, port, isDraining } = this.#host
+    const { pool, isDraining } = this.#host
     if (!isEnded || isDraining) {
       pool.release(memory)
       this.#respondNow(isEnded ? responses.draining : responses.expectedCrlf)
@@ -233,7 +248,7 @@ export class Client implements JobRequester {
       ownId: '',
       body: memory.subarray(0, size)
     }
-    port.ask(this, part, { kind: 'put-jobs', jobs: [job] }, 0)
+    this.#send(part, { kind: 'put-jobs', jobs: [job] }, 0)
   }
 
   #put (command: Command, line: Line): boolean {
@@ -291,7 +306,7 @@ export class Client implements JobRequester {
       token,
       waitMs: Math.max(0, Math.ceil(waitMs))
     }
-    port.ask(this, part, request, request.waitMs)
+    this.#send(part, request, request.waitMs)
   }
 
   #delete (command: Command, id: number): boolean {
@@ -325,7 +340,7 @@ export class Client implements JobRequester {
     open.id = id
     open.reservation = this.#reservations.get(id)
     this.#reservations.remove(id)
-    this.#host.port.ask(this, part, {
+    this.#send(part, {
       kind: 'finish-job',
       id,
       token: open.reservation?.token ?? 0,
@@ -342,7 +357,7 @@ export class Client implements JobRequester {
     if (reservation === undefined) return this.#respondNow(responses.notFound)
     const part = this.#open(command.name)
     this.#queue.at(part).reservation = reservation
-    this.#host.port.ask(this, part, { kind: 'extend-job', id, token: reservation.token }, 0)
+    this.#send(part, { kind: 'extend-job', id, token: reservation.token }, 0)
     return true
   }
 
@@ -384,23 +399,34 @@ export class Client implements JobRequester {
   #ask ({ name }: Command, request: JobRequestBody): true {
     const part = this.#open(name)
     if (request.kind === 'claim-job') this.#queue.at(part).token = request.token
-    this.#host.port.ask(this, part, request, 0)
+    this.#send(part, request, 0)
     return true
+  }
+
+  #send (part: number, request: JobRequestBody, waitMs: number): void {
+    if (this.#rights === undefined) this.#host.port.ask(this, part, request, waitMs)
+    else this.#rights.ask(this.#queue.at(part).name, this, part, request, waitMs)
   }
 
   #use (command: Command, tube: string | undefined): boolean {
     if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, 0, put | ownDelete)) return false
+    if (this.#rights?.allows('use', tube) === false) {
+      // The client may have sent puts without waiting for this response. They must not go to the previous tube.
+      this.#used = tube
+      return this.#respondNow(responses.notPermitted)
+    }
     if (!this.#host.tubes.hasCapacity(tube)) return this.#respondNow(responses.outOfMemory)
     this.#host.tubes.change(tube, 1, 0)
-    this.#host.tubes.change(this.#used, -1, 0)
-    this.#used = tube
+    this.#host.tubes.change(this.#referenced, -1, 0)
+    this.#used = this.#referenced = tube
     return this.#respondNow(Buffer.from(`USING ${tube}\r\n`))
   }
 
   #watch (command: Command, tube: string | undefined): boolean {
     if (tube === undefined) return this.#respondNow(responses.badFormat)
     if (!this.#begin(command, 0, put | ownDelete)) return false
+    if (this.#rights?.allows('watch', tube) === false) return this.#respondNow(responses.notPermitted)
     if (!this.#watched.includes(tube)) {
       if (this.#watched.length === watchedMax || !this.#host.tubes.hasCapacity(tube)) {
         return this.#respondNow(responses.outOfMemory)
@@ -485,7 +511,8 @@ export class Client implements JobRequester {
       open.memory = undefined
     }
     const errorCode = reply === undefined ? ErrorCode.UNKNOWN_SERVER_ERROR : (reply as JobDone).errorCode
-    if (errorCode !== ErrorCode.NONE) {
+    if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#respond(part, responses.notPermitted)
+    else if (errorCode !== ErrorCode.NONE) {
       this.#recover(open)
       this.#respond(
         part,
@@ -496,7 +523,7 @@ export class Client implements JobRequester {
     } else if (name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
       // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it.
       open.reservation = undefined
-      this.#host.port.ask(this, part, {
+      this.#send(part, {
         kind: 'finish-job',
         id: open.id,
         token: 0,

@@ -10,12 +10,13 @@ import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
-import type { ClientSockets } from '../client-socket.ts'
+import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
+import { admit, type JobsSecurity } from './admission.ts'
 import { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
 import { Session, type SessionHost } from './session.ts'
@@ -47,6 +48,15 @@ export interface JobsServerOptions extends ConnectionCapacity {
   total(metric: Metric, index?: number): number
 }
 
+export interface JobsServerParts {
+  readonly port: JobsPort
+  readonly metrics: MetricRow
+  readonly logger: Logger
+  readonly sockets?: ClientSockets
+  /** Undefined if security is off. */
+  readonly security?: JobsSecurity | undefined
+}
+
 export class JobsServer implements ProtocolServer, SessionHost {
   readonly port: JobsPort
   readonly pool: FramePool
@@ -58,16 +68,14 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #options: JobsServerOptions
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
+  readonly #security: JobsSecurity | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** Each flush writes a single buffer, so the joiner needs no memory. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Set<Session>()
   #next = 1
 
-  constructor (
-    options: JobsServerOptions,
-    parts: { port: JobsPort, metrics: MetricRow, logger: Logger, sockets?: ClientSockets }
-  ) {
+  constructor (options: JobsServerOptions, parts: JobsServerParts) {
     this.port = parts.port
     this.pool = new FramePool(options.memoryBytes)
     this.backlog = new Backlog(backlogShare * options.memoryBytes)
@@ -77,12 +85,17 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#options = options
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#sockets = parts.sockets
+    this.#security = parts.security
   }
 
   /** Starts a session on an accepted socket. */
-  accept (handle: unknown, remote: string, _listener: ListenerConfig): void {
-    const rejection = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
-    const session = new Session(this, owner => new Connection({
+  accept (handle: unknown, remote: string, listener: ListenerConfig): void {
+    const admission = this.#security &&
+      admit({ remote, channel: channelOf(handle) }, listener, { ...this.#security, port: this.port })
+    const rejection = this.isDraining
+      ? stopReason
+      : admission?.rejection ?? rejectionOf(handle, this.#sessions.size, this.#options)
+    const session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
       remote,
@@ -104,6 +117,11 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#sessions.delete(session)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
     logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
+  }
+
+  /** Applies changed ACLs to the reserves that are waiting. */
+  checkRights (): void {
+    for (const session of this.#sessions) session.checkRights()
   }
 
   turnEnded (): void {

@@ -15,6 +15,7 @@ export const responses = {
   kicked: line('KICKED'),
   notFound: line('NOT_FOUND'),
   notIgnored: line('NOT_IGNORED'),
+  notPermitted: line('NOT_PERMITTED'),
   outOfMemory: line('OUT_OF_MEMORY'),
   paused: line('PAUSED'),
   released: line('RELEASED'),

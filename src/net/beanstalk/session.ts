@@ -3,6 +3,7 @@
  * turn in one write.
  */
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
+import type { Admission } from './admission.ts'
 import { Client, type ClientLine } from './client.ts'
 import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
@@ -18,6 +19,7 @@ export interface SessionHost extends ClientHost {
 export class Session implements ConnectionOwner, FirstReceiver, InputOwner, ClientLine, Lender {
   readonly connection: Connection
   readonly #host: SessionHost
+  readonly #admission: Admission | undefined
   readonly #client: Client
   readonly #input: Input
   readonly #line = new Line()
@@ -27,12 +29,17 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   /** Whether the client has finished sending. The connection then ends after the last response. */
   #hasEnded = false
   /** Whether further input from the client is ignored. */
-  #ignoresInput = false
+  #ignoresInput: boolean
 
-  /** @param open  creates the connection that this session owns */
-  constructor (host: SessionHost, open: (session: Session) => Connection) {
+  /**
+   * @param admission  undefined if security is off
+   * @param open       creates the connection that this session owns
+   */
+  constructor (host: SessionHost, admission: Admission | undefined, open: (session: Session) => Connection) {
     this.#host = host
-    this.#client = new Client(host, this)
+    this.#admission = admission
+    this.#ignoresInput = admission?.rejection !== undefined
+    this.#client = new Client(host, this, admission?.rights)
     this.#input = new Input(host.pool, host.backlog, this)
     this.connection = open(this)
   }
@@ -56,6 +63,11 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   /** Closes the connection if a job body arrives too slowly. @param elapsedMs  the time since the last call */
   sweep (elapsedMs: number): void {
     if (this.#input.isBodyLate(elapsedMs)) this.connection.destroy('the job body arrived too slowly')
+  }
+
+  /** Called when the ACLs have changed. */
+  checkRights (): void {
+    this.#client.checkRights()
   }
 
   // ---- input
@@ -116,6 +128,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#ignoresInput = true
     this.#input.close()
     this.#client.leave()
+    this.#admission?.closed()
     this.#host.closed(this)
   }
 

@@ -6,7 +6,15 @@ import type { PartitionRequest } from '../../actors/partition/messages.ts'
 import type { TransactionRequest, WriteMarkers } from '../../actors/transactions/messages.ts'
 import type { AskPartition } from '../../replica/link-messages.ts'
 import type { RequestBody } from '../../runtime/actor.ts'
+import type { ReportSecurity } from './security-report.ts'
 
 export type ActorRequest = RequestBody<
-  PartitionRequest | ControllerRequest | GroupRequest | JobRequest | TransactionRequest | WriteMarkers | AskPartition
+  PartitionRequest |
+  ControllerRequest |
+  GroupRequest |
+  JobRequest |
+  TransactionRequest |
+  WriteMarkers |
+  AskPartition |
+  ReportSecurity
 >

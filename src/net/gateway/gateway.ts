@@ -39,6 +39,7 @@ import { MetadataCache } from './metadata-cache.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 import { Rights, type RightsPolicy } from './rights.ts'
 import { SecurityCache } from './security-cache.ts'
+import type { ReportSecurity, SecurityReported } from './security-report.ts'
 
 const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
@@ -209,6 +210,9 @@ export class Gateway implements Actor {
       case 'ask-leader':
         forwardToLeader(this, message as AskLeader)
         break
+      case 'report-security':
+        this.#reportSecurity(message as ReportSecurity)
+        break
       case 'network-timer':
         ;(message as NetworkTimer).waiter.timeUp()
         break
@@ -240,6 +244,11 @@ export class Gateway implements Actor {
     }
     this.metadata.change(change)
     if (change.security !== undefined) this.security?.change(change.security)
+  }
+
+  #reportSecurity ({ replyTo, correlation }: ReportSecurity): void {
+    const report = { appliedOffset: this.security?.appliedOffset ?? -1, ...this.audit.findings() }
+    this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report })
   }
 
   // ---- requests

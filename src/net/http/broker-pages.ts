@@ -13,6 +13,7 @@ import {
 import type { Gateway } from '../gateway/gateway.ts'
 import { GroupLagReader } from './group-lag.ts'
 import { type Health, healthOf } from './health.ts'
+import type { GuardedRequest, Rejection } from './http-guard.ts'
 import type { HttpPages } from './http-server.ts'
 import { type MetricsPage, metricsPage } from './metrics-page.ts'
 import { readTubes } from './tube-counts.ts'
@@ -46,11 +47,19 @@ export class BrokerPages implements HttpPages {
       node: config.nodeId,
       metadata: this.#gateway.metadata,
       isAlone,
+      admitsUsers: this.#gateway.logins?.isReady !== false,
       leaderlessPartitions: this.ownPartitions().leaderless,
       quarantinedPartitions: total(metrics.quarantinedPartitions),
       refusingPartitions: total(metrics.refusingPartitions),
       stalledPartitions: total(metrics.stalledPartitions)
     })
+  }
+
+  async guard (request: GuardedRequest): Promise<Rejection | undefined> {
+    if (this.#options.config.securityMode === 'off') return undefined
+    const { logins, rights, audit } = this.#gateway
+    const { guard } = await import('./http-guard.ts')
+    return await guard(request, { logins: logins!, rights: rights!, audit })
   }
 
   async metrics (): Promise<MetricsPage> {

@@ -7,6 +7,8 @@ export interface HealthFacts {
   readonly metadata: MetadataCache
   /** Whether the broker runs standalone, without peers. */
   readonly isAlone: boolean
+  /** False while a starting broker with security on waits for the controller to confirm its users and ACLs. */
+  readonly admitsUsers: boolean
   readonly quarantinedPartitions: number
   readonly refusingPartitions: number
   readonly leaderlessPartitions: number
@@ -21,12 +23,14 @@ export interface Health {
 
 export function healthOf (facts: HealthFacts): Health {
   const { node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions } = facts
-  const { stalledPartitions } = facts
+  const { stalledPartitions, admitsUsers } = facts
   // In a cluster, an election may depend on other brokers, so a missing leader does not make this broker unhealthy.
   const isLed = !isAlone || (leaderlessPartitions === 0 && metadata.cluster.controller !== noNode)
-  const healthy = metadata.ready && quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
+  const healthy = metadata.ready && admitsUsers &&
+    quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
   const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
   // The field is omitted when it is 0, because some health checks compare the whole body.
   const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
-  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled } }
+  const waiting = admitsUsers ? {} : { waitsFor: 'controller' }
+  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled, ...waiting } }
 }

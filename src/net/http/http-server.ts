@@ -1,18 +1,51 @@
 /**
  * HTTP on the broker's port: a connection whose first bytes are an HTTP request is handed to node:http.
  *
- * It serves GET /health, /metrics and /cluster/status, for monitoring systems and operators.
+ * It serves GET /health, /metrics and /cluster/status, for monitoring systems and operators. Only /health is public.
  */
 import type http from 'node:http'
 import { Duplex } from 'node:stream'
+import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Connection, Receiver } from '../connection.ts'
+import type { GuardedRequest, Rejection } from './http-guard.ts'
 
 export interface HttpPages {
   /** Returns whether this broker is healthy, and a body that gives the reason if it is not. */
   health(): { readonly healthy: boolean, readonly text: object }
   metrics(): Promise<{ readonly contentType: string, readonly text: string }>
   clusterStatus(): object
+  /** Returns why the client may not read a page that is not public, or undefined if it may. */
+  guard(request: GuardedRequest): Promise<Rejection | undefined>
 }
+
+interface Page {
+  readonly status: number
+  readonly contentType: string
+  readonly text: string
+}
+
+interface Route {
+  readonly isPublic: boolean
+  render(pages: HttpPages): Page | Promise<Page>
+}
+
+const jsonPage = (status: number, value: object): Page => ({
+  status,
+  contentType: 'application/json',
+  text: JSON.stringify(value) + '\n'
+})
+
+export const httpRoutes: ReadonlyMap<string, Route> = new Map<string, Route>([
+  ['/health', {
+    isPublic: true,
+    render: pages => {
+      const { healthy, text } = pages.health()
+      return jsonPage(healthy ? 200 : 503, text)
+    }
+  }],
+  ['/metrics', { isPublic: false, render: async pages => ({ status: 200, ...await pages.metrics() }) }],
+  ['/cluster/status', { isPublic: false, render: pages => jsonPage(200, pages.clusterStatus()) }]
+])
 
 export interface HttpLimits {
   /** The time limit from the first request byte until the client has read the response. */
@@ -40,8 +73,8 @@ export class HttpServer {
   }
 
   /** Serves a connection from its first bytes on, which are borrowed. */
-  serve (connection: Connection, first: Uint8Array): void {
-    const stream = new ConnectionStream(connection, this.#limits.requestMsMax)
+  serve (connection: Connection, first: Uint8Array, listener: ListenerConfig): void {
+    const stream = new ConnectionStream(connection, listener, this.#limits.requestMsMax)
     connection.takeOver(stream)
     stream.receive(first)
     this.#server ??= this.#open()
@@ -63,47 +96,40 @@ export class HttpServer {
   }
 
   async #respond (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const send = (status: number, contentType: string, text: string): void => {
-      if (response.destroyed) return
-      const bytes = Buffer.byteLength(text)
-      if (bytes > shortResponseBytes && this.#unsentBytes > this.#limits.unsentBytesMax) {
-        json(503, { error: 'too many responses are unsent' })
-        return
-      }
-      this.#unsentBytes += bytes
-      response.once('close', () => {
-        this.#unsentBytes -= bytes
-      })
-      response.writeHead(status, { 'content-type': contentType, 'content-length': bytes, connection: 'close' })
-      response.end(text) // Node omits the body in a response to HEAD
+    let page = await this.#render(request, response)
+      .catch(() => jsonPage(500, { error: 'the page could not be rendered' }))
+    if (response.destroyed) return
+    if (this.#unsentBytes > this.#limits.unsentBytesMax && Buffer.byteLength(page.text) > shortResponseBytes) {
+      page = jsonPage(503, { error: 'too many responses are unsent' })
     }
-    const json = (status: number, value: object): void => send(status, 'application/json', JSON.stringify(value) + '\n')
+    const bytes = Buffer.byteLength(page.text)
+    this.#unsentBytes += bytes
+    response.once('close', () => {
+      this.#unsentBytes -= bytes
+    })
+    response.writeHead(page.status, { 'content-type': page.contentType, 'content-length': bytes, connection: 'close' })
+    response.end(page.text) // Node omits the body in a response to HEAD
+  }
+
+  /** Returns the page for a request, and sets the headers that go with an error. */
+  async #render (request: http.IncomingMessage, response: http.ServerResponse): Promise<Page> {
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       response.setHeader('allow', 'GET, HEAD')
-      json(405, { error: 'only GET is served here' })
-      return
+      return jsonPage(405, { error: 'only GET is served here' })
     }
-    try {
-      switch (request.url?.split('?')[0]) {
-        case '/health': {
-          const { healthy, text } = this.#pages.health()
-          json(healthy ? 200 : 503, text)
-          break
-        }
-        case '/metrics': {
-          const { contentType, text } = await this.#pages.metrics()
-          send(200, contentType, text)
-          break
-        }
-        case '/cluster/status':
-          json(200, this.#pages.clusterStatus())
-          break
-        default:
-          json(404, { error: 'there are /health, /metrics and /cluster/status' })
-      }
-    } catch {
-      json(500, { error: 'the page could not be rendered' })
+    const path = request.url!.split('?')[0]!
+    const route = httpRoutes.get(path)
+    if (route === undefined) return jsonPage(404, { error: 'there are /health, /metrics and /cluster/status' })
+    if (route.isPublic) return await route.render(this.#pages)
+    const { connection, listener } = streamOf(request.socket)
+    if (listener.tls === 'required' && !connection.channel.isTls) {
+      return jsonPage(403, { error: 'this port serves only /health without TLS; use https' })
     }
+    const { authorization } = request.headers
+    const rejection = await this.#pages.guard({ connection, listener, path, authorization })
+    if (rejection === undefined) return await route.render(this.#pages)
+    if (rejection.challenges !== undefined) response.setHeader('www-authenticate', rejection.challenges)
+    return jsonPage(rejection.status, { error: rejection.error })
   }
 }
 
@@ -112,14 +138,16 @@ const streamOf = (socket: Duplex): ConnectionStream => socket as ConnectionStrea
 
 /** Adapts a connection to the stream that node:http expects, for one request. Input beyond a small limit is dropped. */
 class ConnectionStream extends Duplex implements Receiver {
-  readonly #connection: Connection
+  readonly connection: Connection
+  readonly listener: ListenerConfig
   readonly #timer: NodeJS.Timeout
   #received = 0
   #taken = false
 
-  constructor (connection: Connection, requestMsMax: number) {
+  constructor (connection: Connection, listener: ListenerConfig, requestMsMax: number) {
     super({ allowHalfOpen: false })
-    this.#connection = connection
+    this.connection = connection
+    this.listener = listener
     this.#timer = setTimeout(
       () => connection.destroy(`an HTTP request timed out after ${requestMsMax} ms`),
       requestMsMax
@@ -153,21 +181,21 @@ class ConnectionStream extends Duplex implements Receiver {
   override _read (): void {}
 
   override _write (chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    if (this.#connection.closed) done()
+    if (this.connection.closed) done()
     else {
-      this.#connection.lend({ release: done })
-      this.#connection.write(chunk)
+      this.connection.lend({ release: done })
+      this.connection.write(chunk)
     }
   }
 
   override _final (done: (error?: Error | null) => void): void {
     done()
-    this.#connection.end('')
+    this.connection.end('')
   }
 
   override _destroy (error: Error | null, done: (error?: Error | null) => void): void {
     clearTimeout(this.#timer)
-    this.#connection.destroy('')
+    this.connection.destroy('')
     done(error)
   }
 }

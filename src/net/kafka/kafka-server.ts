@@ -33,7 +33,7 @@ export type KafkaServerOptions = RequestOptions & ConnectionOptions
 
 export interface HttpPort {
   /** Serves the connection as HTTP from its first bytes on. */
-  serve(connection: Connection, first: Uint8Array): void
+  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig): void
 }
 
 export class KafkaServer implements ProtocolServer, SessionHost, RequestContext {
@@ -114,8 +114,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.connections.closed(session, this.gateway.now)
   }
 
-  handleHttp ({ connection }: Session, first: Uint8Array): void {
-    this.#http.serve(connection, first)
+  handleHttp ({ connection, listener }: Session, first: Uint8Array): void {
+    this.#http.serve(connection, first, listener)
   }
 
   // ---- requests

@@ -1,10 +1,12 @@
 /** The context that the Kafka server provides to request handlers. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { SecurityMode } from '../../base/config/listeners.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
 import type { DescribedSetting } from '../../base/config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import type { FetchReader } from './fetch-reader.ts'
@@ -19,9 +21,21 @@ export interface BrokerIdentity {
   readonly port: number
 }
 
+/** What the security status reports about the whole broker. */
+export interface BrokerSecurity {
+  readonly mode: SecurityMode
+  /** The network actors of all threads. */
+  readonly networkActors: readonly ActorId[]
+  readonly files: Pick<SecurityFiles, 'current'>
+  /** Returns the number of events that are missing from the audit log. */
+  auditLost(): number
+}
+
 /** The broker settings that responses depend on. */
 export interface RequestOptions {
   readonly broker: BrokerIdentity
+  /** If absent, security is off. */
+  readonly security?: BrokerSecurity
   readonly autoCreateTopics: boolean
   /** The settings that a new topic gets unless the client that creates it sets them. */
   readonly topicDefaults?: Readonly<Record<string, string>>

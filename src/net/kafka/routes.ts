@@ -52,6 +52,7 @@ import {
   handleElectLeaders,
   handleListPartitionReassignments
 } from './requests/reassignments.ts'
+import { handleExplainAccess, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -94,6 +95,9 @@ export const routes: Routes = {
   describeQuorum: handleDescribeQuorum,
   describeLogDirs: handleDescribeLogDirs,
   clusterStatus: handleClusterStatus,
+  whoAmI: handleWhoAmI,
+  explainAccess: handleExplainAccess,
+  securityStatus: handleSecurityStatus,
   drainBroker: handleDrainBroker,
   unregisterBroker: handleUnregisterBroker,
   updateFeatures: handleUpdateFeatures,

@@ -15,6 +15,7 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
       node: 'a',
       metadata: metadata(1),
       isAlone: true,
+      admitsUsers: true,
       quarantinedPartitions: 0,
       refusingPartitions: 0,
       leaderlessPartitions: 0,
@@ -26,6 +27,7 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
   }
   t.equal(isHealthy({}), true)
   t.equal(isHealthy({ metadata: new MetadataCache() }), false, 'it does not know its topics yet')
+  t.equal(isHealthy({ admitsUsers: false, isAlone: false }), false, 'it rejects all users but the administrator')
   t.equal(isHealthy({ quarantinedPartitions: 1 }), false)
   t.equal(isHealthy({ refusingPartitions: 1 }), false)
   t.equal(isHealthy({ stalledPartitions: 1, isAlone: false }), false)

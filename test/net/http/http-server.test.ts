@@ -6,6 +6,7 @@ import { FramePool } from '../../../src/net/frame-pool.ts'
 import { HttpServer, type HttpLimits, type HttpPages } from '../../../src/net/http/http-server.ts'
 import { WriteJoiner } from '../../../src/net/write-joiner.ts'
 import { Listener } from '../../../src/net/listener.ts'
+import { plainListener } from '../../listeners.ts'
 import { until } from '../../until.ts'
 
 const patient: HttpLimits = { requestMsMax: 60_000, unsentBytesMax: 1 << 20 }
@@ -18,7 +19,8 @@ const hugePage = 'x'.repeat(64 << 20)
 const pages: HttpPages = {
   health: () => ({ healthy: true, text: { status: 'ok' } }),
   metrics: async () => ({ contentType: 'text/plain', text: 'metric 1\n' }),
-  clusterStatus: () => ({ topics: [] })
+  clusterStatus: () => ({ topics: [] }),
+  guard: async () => undefined
 }
 
 /** Serves HTTP over real sockets; `closed` has one reason for each connection that has ended. */
@@ -67,7 +69,7 @@ class Server implements ConnectionOwner {
   }
 
   handleHttp (connection: Connection, first: Uint8Array): void {
-    this.#http.serve(connection, first)
+    this.#http.serve(connection, first, plainListener)
     first.fill(0) // as the next read would
   }
 

@@ -11,18 +11,21 @@ import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
+/** What the leader identifies a claim by. */
+type ClaimKey = Pick<EndClaim, 'token' | 'caller'>
+
 export class JobClaim implements Requester, Work {
   readonly #exchange: Exchange
   readonly #context: RequestContext
   readonly #target: ActorId
-  readonly #token: number
+  readonly #key: ClaimKey
 
   /** @param target  the leader of the job queue */
-  constructor (exchange: Exchange, context: RequestContext, target: ActorId, token: number) {
+  constructor (exchange: Exchange, context: RequestContext, target: ActorId, key: ClaimKey) {
     this.#exchange = exchange
     this.#context = context
     this.#target = target
-    this.#token = token
+    this.#key = key
   }
 
   ask (body: RequestBody<ClaimJobs | ClaimJob>, deadlineMs: number): void {
@@ -42,11 +45,16 @@ export class JobClaim implements Requester, Work {
 
   /** Tells the leader to reply now, with the jobs that it has so far. */
   stopWaiting (): void {
-    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token })
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', ...this.#key })
+  }
+
+  /** The client polls again, and that request is checked against the new ACLs. */
+  interrupt (): void {
+    this.stopWaiting()
   }
 
   abandoned (): void {
-    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token, isAbandoned: true })
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', ...this.#key, isAbandoned: true })
   }
 
   release (): void {}

@@ -7,6 +7,7 @@ import {
   idempotencyKeyBytesMax,
   ttrMsMax,
   type FinishJob,
+  type JobCaller,
   type JobDone,
   type JobFound,
   type JobsKicked,
@@ -73,14 +74,15 @@ export function handleJobReserve (
   }
   const target = leaderFor(exchange, context)
   if (target === undefined) return true
-  const claim = new JobClaim(exchange, context, target, token)
+  const caller = callerOf(exchange, context)
+  const claim = new JobClaim(exchange, context, target, { token, caller })
   if (endsWait) {
     claim.stopWaiting()
     exchange.respond({ errorCode: ErrorCode.NONE })
-  } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token }, deadlineMs)
+  } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, caller }, deadlineMs)
   else {
     const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
-    claim.ask({ kind: 'claim-jobs', tubes: [...new Set(tubes)], limit, token, waitMs }, waitMs + deadlineMs)
+    claim.ask({ kind: 'claim-jobs', tubes: [...new Set(tubes)], limit, token, waitMs, caller }, waitMs + deadlineMs)
   }
   return true
 }
@@ -98,14 +100,15 @@ export function handleJobFinish (
   const target = leaderOf(context)
   // If the topic does not exist, neither does the job, so the topic is not created here.
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const caller = callerOf(exchange, context)
   askSeveral(
     exchange,
     context,
     jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
       target,
       body: to === toExtend
-        ? { kind: 'extend-job', id, token }
-        : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
+        ? { kind: 'extend-job', id, token, caller }
+        : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone, caller }
     })),
     deadlineMs,
     replies => ({
@@ -135,7 +138,8 @@ export function handleJobFind (
     tube,
     state: wanted,
     limit: Math.max(1, limit),
-    withBody
+    withBody,
+    caller: callerOf(exchange, context)
   }, ({ errorCode, jobs }) => ({
     errorCode,
     jobs: jobs.map(job => ({ ...withCopiedBody(job), state: states.indexOf(job.state) }))
@@ -153,7 +157,9 @@ export function handleJobTubes (
     return askLeader<TubesListed>(exchange, context, {
       kind: 'list-tubes',
       tube,
-      limit: Math.min(tubesMax, Math.max(0, limit))
+      limit: Math.min(tubesMax, Math.max(0, limit)),
+      // The rules have checked a single tube already. The leader filters a list before it applies the limit.
+      caller: tube === '' ? callerOf(exchange, context) : undefined
     }, ({ errorCode, tubes, omitted }) => ({ errorCode, tubes, omitted }))
   }
   if (kick > 0) {
@@ -167,6 +173,11 @@ export function handleJobTubes (
   return askLeader<JobDone>(exchange, context, { kind: 'pause-tube', tube, pauseMs }, ({ errorCode, isDone }) => ({
     errorCode: errorCode === ErrorCode.NONE && !isDone ? ErrorCode.RESOURCE_NOT_FOUND : errorCode
   }))
+}
+
+/** Returns the client for a request whose rights the leader checks, or undefined if security is off. */
+function callerOf ({ session }: Exchange, { gateway }: RequestContext): JobCaller | undefined {
+  return gateway.security === undefined ? undefined : session.caller
 }
 
 function askLeader<R extends Reply> (

@@ -1,26 +1,78 @@
-/** The rules for the job APIs, and for the APIs that report on security. */
-import type { ApiName } from '../../../protocol/apis.ts'
-import { rightsOf } from './needs.ts'
-import type { Rule, Rules } from './rule.ts'
+/**
+ * The rules for the job APIs, and for the APIs that report on security. Only the leader knows the tube of a job, so it
+ * decides about the requests that name an id or a token, and it filters the list of tubes.
+ */
+import { Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { audited, changeOf } from './changes.ts'
+import { cluster, depending, type Need, named, needs, type Resource, topic, unless } from './needs.ts'
+import { chain, type Request, type Rules, whole } from './rule.ts'
 
-function superUsersOnly<Name extends ApiName> (): Rule<Name> {
-  return next => (exchange, request, context) => {
-    if (!rightsOf(context).restricts(exchange.session.caller)) return next(exchange, request, context)
-    exchange.pass()
-    exchange.session.end('only super users may send this request')
-    return true
+interface NamedTube {
+  readonly tube: string
+}
+
+const tube: Resource<NamedTube> = named(topic, subject => tubeResource(subject.tube))
+
+/** A denial names the tube, because a request can have several. The client has sent the name itself. */
+function needsTube (operation: Operation): Need<NamedTube> {
+  const need = needs(operation, tube)
+  return (exchange, subject, context) => {
+    const denial = need(exchange, subject, context)
+    return denial && { ...denial, errorMessage: `${denial.errorMessage}: ${tubeResource(subject.tube)}` }
   }
+}
+
+/** A put is atomic, and a worker must not wait for ever on a tube that it cannot read, so one denial fails all. */
+function every<Subject> (tubesOf: (subject: Subject) => readonly NamedTube[], need: Need<NamedTube>): Need<Subject> {
+  return (exchange, subject, context) => {
+    for (const one of tubesOf(subject)) {
+      const denial = need(exchange, one, context)
+      if (denial !== undefined) return denial
+    }
+    return undefined
+  }
+}
+
+const [read, alter, describe] = [needsTube(Operation.Read), needsTube(Operation.Alter), needsTube(Operation.Describe)]
+const describeCluster = needs(Operation.Describe, cluster)
+const byLeader: Need<unknown> = () => undefined
+
+/** Describes the change that a request makes, if it does not only list tubes. */
+function changeIn ({ kick, pauseMs }: Request<'jobTubes'>): string | undefined {
+  return kick > 0 ? `kick up to ${kick} jobs` : pauseMs >= 0 ? `pause for ${pauseMs} ms` : undefined
 }
 
 type JobApi = `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes'}` | 'whoAmI' | 'securityStatus' | 'explainAccess'
 
 export const jobRules: Rules<JobApi> = {
-  jobPut: superUsersOnly(),
-  jobReserve: superUsersOnly(),
-  jobFinish: superUsersOnly(),
-  jobFind: superUsersOnly(),
-  jobTubes: superUsersOnly(),
+  jobPut: whole<'jobPut'>(every(({ jobs }) => jobs, needsTube(Operation.Write)), denial => denial),
+  jobReserve: whole<'jobReserve'>(
+    every(({ id, endsWait, tubes }) => id !== 0 || endsWait ? [] : tubes.map(name => ({ tube: name })), read),
+    denial => denial
+  ),
+  jobFinish: next => next,
+  jobFind: whole<'jobFind'>(
+    depending(({ id, withBody }) => id !== 0 ? byLeader : withBody ? read : describe),
+    denial => denial
+  ),
+  jobTubes: chain<'jobTubes'>(
+    whole<'jobTubes'>(
+      depending(request => changeIn(request) !== undefined ? alter : request.tube === '' ? byLeader : describe),
+      denial => denial
+    ),
+    audited<'jobTubes'>(request => {
+      const detail = changeIn(request)
+      return detail === undefined ? [] : [changeOf(tube, tubeResource(request.tube), detail)]
+    })
+  ),
   whoAmI: next => next,
-  securityStatus: superUsersOnly(),
-  explainAccess: superUsersOnly()
+  securityStatus: whole<'securityStatus'>(describeCluster, denial => denial),
+  explainAccess: whole<'explainAccess'>(
+    unless<Request<'explainAccess'>>(
+      ({ session: { caller } }, { principal, host }) =>
+        (principal ?? caller.principal) === caller.principal && (host ?? caller.host) === caller.host,
+      describeCluster
+    ),
+    denial => denial
+  )
 }

@@ -19,6 +19,8 @@ export function reviewSessions (sessions: Iterable<Session>, context: RequestCon
 
 /** Ends a long poll, and checks the topics of its response. A client that is still allowed simply polls again. */
 function interrupt (exchange: Exchange, context: RequestContext): void {
+  // The job queue's leader checks the jobs of a reserve itself.
+  if (exchange.api.name === 'jobReserve') return exchange.work?.interrupt?.()
   const poll = longPolls[exchange.api.name]
   if (poll === undefined || exchange.done || interrupted.has(exchange)) return
   interrupted.add(exchange)

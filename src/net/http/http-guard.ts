@@ -1,0 +1,82 @@
+/**
+ * Decides who may read the pages that are not public, while security is not off. A client is identified by its
+ * `Authorization` header, its certificate or its listener, and needs Describe on the cluster.
+ */
+import type { ListenerConfig } from '../../base/config/listeners.ts'
+import { clusterResource, Operation, ResourceType } from '../../base/domain/acl.ts'
+import { isScram } from '../../sasl/mechanisms.ts'
+import { type Audit, insecureKinds } from '../../security/audit.ts'
+import type { Caller } from '../../security/caller.ts'
+import type { Connection } from '../connection.ts'
+import type { Rights } from '../gateway/rights.ts'
+import type { LoginResult, Logins } from '../login/logins.ts'
+
+export interface HttpGuardParts {
+  readonly logins: Pick<Logins, 'identify' | 'byPassword' | 'byToken'>
+  readonly rights: Pick<Rights, 'allows'>
+  readonly audit: Audit
+}
+
+export interface GuardedRequest {
+  readonly connection: Pick<Connection, 'remote' | 'channel'>
+  readonly listener: ListenerConfig
+  readonly path: string
+  readonly authorization: string | undefined
+}
+
+export interface Rejection {
+  readonly status: 401 | 403 | 503
+  readonly error: string
+  /** The values of the `WWW-Authenticate` header. */
+  readonly challenges?: readonly string[]
+}
+
+const challenges = { basic: 'Basic realm="RingMQ", charset="UTF-8"', bearer: 'Bearer realm="RingMQ"' } as const
+type Scheme = keyof typeof challenges
+
+/** Monitoring matters most during an outage, so a broker without a controller goes by the users that it has stored. */
+const attempt = { mayBeStale: true }
+
+/** Returns undefined if the request is allowed. */
+export async function guard (
+  { connection, listener, path, authorization }: GuardedRequest,
+  { logins, rights, audit }: HttpGuardParts
+): Promise<Rejection | undefined> {
+  let caller = logins.identify(connection, listener)
+  const schemes = schemesOf(listener, caller)
+  const unauthorized = (error: string): Rejection =>
+    schemes.length === 0 ? { status: 403, error } : { status: 401, error, challenges: schemes.map(s => challenges[s]) }
+
+  const [, name = '', credentials = ''] = /^(\w+) +(\S+)$/.exec(authorization ?? '') ?? []
+  const scheme = schemes.find(offered => offered === name.toLowerCase())
+  if (scheme !== undefined) {
+    const result = await logIn(logins, caller, scheme, credentials)
+    if (result.kind === 'rejected') return unauthorized('the credentials are not valid')
+    if (result.kind === 'unavailable') return { status: 503, error: 'the broker cannot check credentials now; retry' }
+    caller = result.caller
+  }
+  if (listener.login === 'required' && caller.mechanism === 'none') return unauthorized('this page requires a login')
+
+  // A connection carries one request, so it is not listed as open.
+  for (const kind of insecureKinds(caller, listener)) audit.insecure({ kind, ...caller })()
+  if (rights.allows(caller, `GET ${path}`, Operation.Describe, ResourceType.Cluster, clusterResource)) return undefined
+  return { status: 403, error: `${caller.principal} needs Describe on the cluster for this page` }
+}
+
+/** Basic sends the password itself, so without TLS it is offered only where PLAIN is. */
+function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Caller): Scheme[] {
+  const hasBasic = mechanisms.includes('PLAIN') || (isTls && mechanisms.some(isScram))
+  return [...hasBasic ? ['basic' as const] : [], ...mechanisms.includes('OAUTHBEARER') ? ['bearer' as const] : []]
+}
+
+async function logIn (
+  logins: HttpGuardParts['logins'],
+  origin: Caller,
+  scheme: Scheme,
+  credentials: string
+): Promise<LoginResult> {
+  if (scheme === 'bearer') return await logins.byToken(origin, credentials, attempt)
+  // Text without a colon may be a password, which must not reach the audit log as a user name.
+  const [, user = '', password = ''] = /^([^:]*):(.*)$/s.exec(Buffer.from(credentials, 'base64').toString()) ?? []
+  return await logins.byPassword(origin, { user, password }, attempt)
+}

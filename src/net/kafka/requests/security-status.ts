@@ -1,0 +1,85 @@
+/** The APIs that tell a client who it is, why it is denied, and how secure this broker is. */
+import { nameIn, Operation, ResourceType } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { RequestOf } from '../../../protocol/api.ts'
+import type { explainAccess } from '../../../protocol/apis/explain-access.ts'
+import { sumFindings } from '../../../security/audit-findings.ts'
+import { canonicalAddress } from '../../../security/ip-address.ts'
+import type { SecurityReported } from '../../gateway/security-report.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Exchange } from '../session.ts'
+import { askSeveral } from './ask-several.ts'
+
+const threadDeadlineMs = 5000
+const findingsMax = 1000
+
+export function handleWhoAmI (exchange: Exchange, _request: unknown, { options, gateway }: RequestContext): boolean {
+  const { caller } = exchange.session
+  exchange.respond({
+    errorCode: ErrorCode.NONE,
+    mode: options.security?.mode ?? 'off',
+    ...caller,
+    isSuperUser: gateway.rights?.isSuperUser(caller) === true
+  })
+  return true
+}
+
+export function handleExplainAccess (
+  exchange: Exchange,
+  request: RequestOf<typeof explainAccess>,
+  { options, gateway: { security, rights } }: RequestContext
+): boolean {
+  const fail = (errorCode: number, errorMessage: string): true => {
+    exchange.respond({ errorCode, errorMessage })
+    return true
+  }
+  if (security === undefined || rights === undefined) {
+    return fail(ErrorCode.SECURITY_DISABLED, 'security.mode is off on this broker, so everything is allowed')
+  }
+  const { caller } = exchange.session
+  const { resourceType, resourceName, operation } = request
+  const principal = request.principal ?? caller.principal
+  const host = request.host === null ? caller.host : canonicalAddress(request.host)
+  if (host === undefined) return fail(ErrorCode.INVALID_REQUEST, 'the host must be an IP address')
+  if (['Unknown', 'Any'].includes(nameIn(ResourceType, resourceType))) {
+    return fail(ErrorCode.INVALID_REQUEST, 'the request must name one resource type')
+  }
+  if (['Unknown', 'Any', 'All'].includes(nameIn(Operation, operation))) {
+    return fail(ErrorCode.INVALID_REQUEST, 'the request must name one operation')
+  }
+  const subject = { ...caller, principal, host }
+  const isSuperUser = rights.isSuperUser(subject)
+  const { isAllowed, acl } = isSuperUser
+    ? { isAllowed: true, acl: undefined }
+    : security.authorizer.explain(subject, operation, resourceType, resourceName)
+  const isEnforced = options.security?.mode === 'on'
+  const acls = acl === undefined ? [] : [acl]
+  exchange.respond({ errorCode: ErrorCode.NONE, principal, host, isAllowed, isSuperUser, isEnforced, acls })
+  return true
+}
+
+export function handleSecurityStatus (exchange: Exchange, _request: unknown, context: RequestContext): boolean {
+  const { broker, security } = context.options
+  const threads = security?.networkActors ?? [context.gateway.self]
+  exchange.session.holdForLargeResponse()
+  const requests = threads.map(target => ({ target, body: { kind: 'report-security' } as const }))
+  askSeveral(exchange, context, requests, threadDeadlineMs, replies => {
+    // A status without one thread could hide the last anonymous client.
+    if (replies.some(({ kind }) => kind !== 'security-reported')) {
+      return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
+    }
+    const reports = replies as readonly SecurityReported[]
+    const { tls } = security?.files.current ?? {}
+    return {
+      errorCode: ErrorCode.NONE,
+      nodeId: broker.nodeId,
+      mode: security?.mode ?? 'off',
+      featureLevel: context.metadata.cluster.featureLevel,
+      appliedOffset: Math.min(...reports.map(({ appliedOffset }) => appliedOffset)),
+      certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
+      ...sumFindings(reports, findingsMax),
+      auditLost: security?.auditLost()
+    }
+  })
+  return true
+}
