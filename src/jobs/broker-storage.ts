@@ -68,7 +68,7 @@ export class BrokerStorage implements JobStorage {
     this.#jobs = new JobClient(this.#cluster)
     try {
       // The first request makes the brokers create the job queue if it does not exist.
-      await this.counts('default')
+      await this.#request(async client => await client.reach())
     } catch (error) {
       await this.close()
       throw error

@@ -48,6 +48,8 @@ interface InTopic {
 /** The maximum number of reassignments in one request. The controller commits those of one request together. */
 const movesAtOnce = 1000
 
+const reading: ReadonlySet<AnyApi> = new Set([clusterStatus, listPartitionReassignments])
+
 export class ClusterAdmin {
   readonly #cluster: Cluster
 
@@ -164,7 +166,7 @@ export class ClusterAdmin {
         errorCode: number
         errorMessage?: string | null
       }
-      check(response.errorCode, response.errorMessage ?? null)
+      check(response.errorCode, response.errorMessage ?? null, { cluster: reading.has(api) ? 'Describe' : 'Alter' })
       return response
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }

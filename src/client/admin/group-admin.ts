@@ -10,7 +10,7 @@ import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
 import { offsetDelete } from '../../protocol/apis/offset-delete.ts'
 import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
 import { type AssignedTopic, assignedTopics } from '../consumer/assignment.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { BrokerInfo, Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -102,11 +102,11 @@ export class GroupAdmin {
 
   /** Returns undefined if there is no such group. */
   async find (id: string): Promise<Group | undefined> {
-    const found = await this.#requestCoordinator(id, async (connection, coordinator) => {
+    const found = await this.#requestCoordinator(id, 'Describe', async (connection, coordinator) => {
       const { errorCode, groupState, protocolData, members } = only(
         (await connection.request(describeGroups, 5, { groups: [id] })).groups
       )
-      check(errorCode)
+      check(errorCode, null, { group: ['Describe', id] })
       return {
         id,
         state: groupState,
@@ -131,9 +131,9 @@ export class GroupAdmin {
 
   /** Returns all committed offsets of a group, sorted by topic and partition. */
   async offsets (id: string): Promise<GroupOffset[]> {
-    return await this.#requestCoordinator(id, async connection => {
+    return await this.#requestCoordinator(id, 'Describe', async connection => {
       const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
-      check(errorCode)
+      check(errorCode, null, { group: ['Describe', id] })
       return topics.flatMap(({ name, partitions }) =>
         partitions.filter(({ committedOffset }) => committedOffset >= 0).map(
           ({ index, committedOffset, errorCode }) => {
@@ -155,8 +155,9 @@ export class GroupAdmin {
       committedOffset: offset,
       committedMetadata: ''
     }))
-    await this.#requestCoordinator(id, async connection => {
+    await this.#requestCoordinator(id, 'Read', async connection => {
       reject(
+        id,
         (await connection.request(offsetCommit, 8, {
           groupId: id,
           generationIdOrMemberEpoch: noGeneration,
@@ -170,10 +171,10 @@ export class GroupAdmin {
   /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
   async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
     const topics = byTopic(offsets, ({ partition }) => ({ index: partition }))
-    await this.#requestCoordinator(id, async connection => {
+    await this.#requestCoordinator(id, 'Delete', async connection => {
       const response = await connection.request(offsetDelete, 0, { groupId: id, topics })
-      check(response.errorCode)
-      reject(response.topics)
+      check(response.errorCode, null, { group: ['Delete', id] })
+      reject(id, response.topics)
     })
   }
 
@@ -182,18 +183,19 @@ export class GroupAdmin {
    * @throws BrokerError  NON_EMPTY_GROUP if the group has members
    */
   async delete (id: string): Promise<void> {
-    await this.#requestCoordinator(id, async connection => {
+    await this.#requestCoordinator(id, 'Delete', async connection => {
       const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
-      if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode)
+      if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, null, { group: ['Delete', id] })
     })
   }
 
   async #requestCoordinator<T> (
     group: string,
+    right: string,
     request: (connection: Connection, coordinator: BrokerInfo) => Promise<T>
   ): Promise<T> {
     return await this.#retrying(async () => {
-      const coordinator = await coordinatorOf(this.#cluster, 'group', group)
+      const coordinator = await coordinatorOf(this.#cluster, 'group', group, right)
       return await request(await this.#cluster.to(coordinator.id), coordinator)
     })
   }
@@ -230,6 +232,8 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
       const { errorCode, groupId, members }
         of (await connection.request(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
     ) {
+      // Describe on the cluster lists every group, but does not show its members.
+      if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) continue
       check(errorCode)
       counts.set(groupId, members.length)
     }
@@ -244,6 +248,7 @@ function only<T> (responses: readonly T[]): T {
 }
 
 function reject (
+  group: string,
   topics: ReadonlyArray<
     {
       readonly name: string
@@ -254,7 +259,8 @@ function reject (
   for (const { name, partitions } of topics) {
     for (const { index, errorCode } of partitions) {
       if (errorCode !== ErrorCode.NONE) {
-        throw new BrokerError(errorCode, `${name}/${index}: ${new BrokerError(errorCode).message}`)
+        const { message } = brokerError(errorCode, null, { group: ['Read', group], topic: ['Read', name] })
+        throw new BrokerError(errorCode, `${name}/${index}: ${message}`)
       }
     }
   }

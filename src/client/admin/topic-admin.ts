@@ -26,7 +26,7 @@ export async function addPartitions (cluster: Cluster, topic: string, total: num
       timeoutMs: cluster.timeoutMs,
       validateOnly: false
     })
-    for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage)
+    for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage, 'Alter')
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
 }
 
@@ -51,7 +51,7 @@ export async function deleteBelow (
       const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
       const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
       for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
-        checkTopic(topic, errorCode, errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : null)
+        checkTopic(topic, errorCode, errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : null, 'Delete')
         starts.set(index, lowWatermark)
       }
     }

@@ -88,12 +88,14 @@ export class TransactionAdmin {
 
   /** Returns undefined if there is no such id. */
   async find (id: string): Promise<TransactionInfo | undefined> {
-    return await new Coordinator(this.#cluster, 'transaction', id).request(async (connection, coordinator) => {
-      const [row] = (await connection.request(describeTransactions, 0, { transactionalIds: [id] })).transactions
-      if (row === undefined || row.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
-      check(row.errorCode)
-      return infoOf(row, coordinator)
-    })
+    return await new Coordinator(this.#cluster, 'transaction', id, 'Describe').request(
+      async (connection, coordinator) => {
+        const [row] = (await connection.request(describeTransactions, 0, { transactionalIds: [id] })).transactions
+        if (row === undefined || row.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
+        check(row.errorCode, null, { transactionalId: ['Describe', id] })
+        return infoOf(row, coordinator)
+      }
+    )
   }
 
   /**
@@ -131,7 +133,7 @@ export class TransactionAdmin {
             topics: [{ name, partitionIndexes: indexes }]
           })
           for (const { index, errorCode, activeProducers } of response.topics.flatMap(({ partitions }) => partitions)) {
-            check(errorCode)
+            check(errorCode, null, { topic: ['Read', name] })
             first.set(
               index,
               activeProducers.find(producer => producer.producerId === producerId)?.currentTxnStartOffset ?? -1

@@ -46,6 +46,12 @@ export interface OffsetRange {
   readonly start: number
   readonly end: number
 }
+export interface SizeLimit {
+  /** The size of the largest batch that the topic accepts. */
+  readonly bytesMax: number
+  /** Whether the client lacks the right to read the limit, and assumes the default. */
+  readonly isLimitHidden?: boolean
+}
 export interface ProducerIdentity {
   readonly producerId: number
   readonly epoch: number
@@ -247,7 +253,12 @@ export class Cluster {
    * @throws BrokerError  if a topic does not exist, unless `create` lets the broker create it
    */
   async topics (names: readonly string[] | null, create = false): Promise<TopicInfo[]> {
-    return (await this.#metadata(names, create)).topics.map(topicInfo)
+    const { topics } = await this.#metadata(names, create)
+    // A client that may not create topics gets a denial for one that is merely missing, or not yet known to the broker.
+    if (create && topics.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) {
+      return await this.topics(names)
+    }
+    return topics.map(topicInfo)
   }
 
   /** Returns all topics except the internal ones. */
@@ -292,12 +303,12 @@ export class Cluster {
       topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
       timeoutMs: this.timeoutMs
     })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Create')
   }
 
   async deleteTopic (name: string): Promise<void> {
     const response = await this.requestSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Delete')
   }
 
   /** Returns the settings that were set on this topic, without the defaults. */
@@ -307,7 +318,7 @@ export class Cluster {
       resources: [{ resourceType: topicResource, resourceName: name }]
     })
     return response.results.flatMap(result => {
-      checkTopic(name, result.errorCode, result.errorMessage)
+      checkTopic(name, result.errorCode, result.errorMessage, 'DescribeConfigs')
       return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({
         name,
         value: value ?? ''
@@ -320,7 +331,7 @@ export class Cluster {
     const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
     })
-    checkTopic(name, result!.errorCode, result!.errorMessage)
+    checkTopic(name, result!.errorCode, result!.errorMessage, 'DescribeConfigs')
     return new Map(result!.configs.map(({ name, value }) => [name, value]))
   }
 
@@ -336,17 +347,22 @@ export class Cluster {
         resources: [{ resourceType: topicResource, resourceName: topic, configs }],
         validateOnly: false
       })
-      for (const { errorCode, errorMessage } of response.resources) checkTopic(topic, errorCode, errorMessage)
+      for (const { errorCode, errorMessage } of response.resources) {
+        checkTopic(topic, errorCode, errorMessage, 'AlterConfigs')
+      }
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 
   /** Returns the size of the largest record batch that a topic accepts. */
-  async messageBytesMax (name: string): Promise<number> {
+  async sizeLimit (name: string): Promise<SizeLimit> {
     const configurationKeys = ['max.message.bytes']
-    const response = await (await this.any()).request(describeConfigs, 4, {
+    const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
     })
-    return Number(response.results[0]?.configs[0]?.value ?? defaultMessageBytesMax)
+    return {
+      bytesMax: Number(result?.configs[0]?.value ?? defaultMessageBytesMax),
+      isLimitHidden: result?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    }
   }
 
   /**
@@ -399,7 +415,7 @@ export class Cluster {
           topics: [{ name: topic.name, partitions: requested }]
         })
         for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {
-          checkTopic(topic.name, partition.errorCode)
+          checkTopic(topic.name, partition.errorCode, null, 'Describe')
           found.set(partition.index, partition.offset)
         }
       }
@@ -407,10 +423,15 @@ export class Cluster {
     return found
   }
 
-  async producerIdentity (): Promise<ProducerIdentity> {
+  /** @param topic  the topic that the producer wants to write to, for the message of a denial */
+  async producerIdentity (topic: string): Promise<ProducerIdentity> {
     return retrying(this.timeoutMs, async inTime => {
       const connection = await inTime(this.any())
       const response = await inTime(connection.request(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
+      // Write on any topic is enough, although a denial names the cluster.
+      if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
+        throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write')
+      }
       check(response.errorCode)
       return { producerId: response.producerId, epoch: response.producerEpoch }
     })
@@ -427,7 +448,7 @@ export class Cluster {
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
 
 function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
-  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode)
+  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode, null, 'Read, Write or Describe')
   const partitions = topic.partitions.map((
     { index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }
   ) => ({

@@ -11,9 +11,19 @@ import { shown } from '../errors/error.ts'
 /** The key types of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 } as const
 const keyNames = { group: 'group', transaction: 'transactional id' } as const
+/** The rights that members of a group and transactional producers need. */
+const usualRights = { group: 'Read', transaction: 'Write' } as const
 
-/** Looks up the coordinator once, without retries. */
-export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTypes, key: string): Promise<BrokerInfo> {
+/**
+ * Looks up the coordinator once, without retries.
+ * @param right  the right that the caller's requests need, for the message of a denial
+ */
+export async function coordinatorOf (
+  cluster: Cluster,
+  kind: keyof typeof keyTypes,
+  key: string,
+  right: string = usualRights[kind]
+): Promise<BrokerInfo> {
   const [found] =
     (await (await cluster.any()).request(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
       .coordinators
@@ -22,7 +32,7 @@ export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTyp
     const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
     throw new BrokerError(found.errorCode, `the ${keyNames[kind]} ${shown(key)} has no coordinator${reason}`)
   }
-  check(found.errorCode, found.errorMessage)
+  check(found.errorCode, found.errorMessage, { group: [right, key], transactionalId: [right, key] })
   return { id: found.nodeId, host: found.host, port: found.port }
 }
 
@@ -30,13 +40,16 @@ export class Coordinator {
   readonly #cluster: Cluster
   readonly #kind: keyof typeof keyTypes
   readonly #key: string
+  readonly #right: string | undefined
   /** The cached result of the last lookup. */
   #known: Promise<BrokerInfo> | undefined
 
-  constructor (cluster: Cluster, kind: keyof typeof keyTypes, key: string) {
+  /** @param right  see {@link coordinatorOf} */
+  constructor (cluster: Cluster, kind: keyof typeof keyTypes, key: string, right?: string) {
     this.#cluster = cluster
     this.#kind = kind
     this.#key = key
+    this.#right = right
   }
 
   /**
@@ -65,7 +78,7 @@ export class Coordinator {
   }
 
   async #find (): Promise<BrokerInfo> {
-    const coordinator = await coordinatorOf(this.#cluster, this.#kind, this.#key)
+    const coordinator = await coordinatorOf(this.#cluster, this.#kind, this.#key, this.#right)
     await this.#cluster.brokers() // the coordinator may be missing from the cached broker list
     return coordinator
   }

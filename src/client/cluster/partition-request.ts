@@ -13,6 +13,13 @@ interface PartitionRequest {
   readonly afterOffset?: number
 }
 
+/** The right on the topic that each API needs, unless it is Write. */
+const rights: Readonly<Record<string, string>> = {
+  delayedQuery: 'Read or Write',
+  delayedList: 'Read',
+  halfState: 'Read'
+}
+
 /**
  * Sends a request to the partition's leader, and retries after retriable errors.
  * @returns undefined if the topic was deleted, even if it has been recreated under the same name
@@ -36,7 +43,7 @@ export async function requestPartition<A extends AnyApi> (
         topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionResponse<A>> }>
       }
       const response = topics[0]!.partitions[0]!
-      checkTopic(topic.name, response.errorCode, response.errorMessage)
+      checkTopic(topic.name, response.errorCode, response.errorMessage, rights[api.name] ?? 'Write')
       return response
     }, outage)
   } catch (error) {

@@ -2,14 +2,11 @@
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { BrokerError, topicError } from '../errors/broker-error.ts'
-import type { Cluster, TopicInfo } from './cluster.ts'
+import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
 
-export interface KnownTopic extends TopicInfo {
-  /** The size of the largest batch that the topic accepts. */
-  readonly bytesMax: number
-}
+export type KnownTopic = TopicInfo & SizeLimit
 
 /** Cached metadata expires after this time, because partitions may have been added. */
 const ageMsMax = 300_000
@@ -59,7 +56,7 @@ export class TopicRouter {
       if (info === undefined || info.partitions.length === 0) {
         throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       }
-      return { ...info, bytesMax: await inTime(this.cluster.messageBytesMax(name)) }
+      return { ...info, ...await inTime(this.cluster.sizeLimit(name)) }
     }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax))
       .catch(error => {
         throw isUnknown(error)

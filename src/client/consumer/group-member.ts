@@ -188,7 +188,7 @@ export class GroupMember {
       const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"
       throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers reject ${sessionTimeoutMs} ms; ${allowed}`)
     }
-    check(joined.errorCode)
+    this.#check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId
     const { assignments, watched } = isLeader
       ? await this.#assignPartitions(joined.members)
@@ -202,7 +202,7 @@ export class GroupMember {
       protocolName: joined.protocolName,
       assignments
     })
-    check(errorCode)
+    this.#check(errorCode)
     const assigned = assignedTopics(assignment) ?? []
     return {
       generation: joined.generationId,
@@ -244,10 +244,10 @@ export class GroupMember {
         topics: requested,
         requireStable: true
       })
-      check(response.errorCode)
+      this.#check(response.errorCode)
       return response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
-          check(errorCode)
+          this.#check(errorCode, topic)
           return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
         })
       )
@@ -288,8 +288,17 @@ export class GroupMember {
           isById ? commitVersions.byId : commitVersions.byName,
           request
         )
-        for (const { errorCode } of response.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
+        for (const { name, topicId, partitions } of response.topics) {
+          const topic = isById ? topics.find(topic => topic.topicId === topicId)?.name : name
+          for (const { errorCode } of partitions) this.#check(errorCode, topic)
+        }
       }), this.#cluster)
+  }
+
+  #check (errorCode: number, topic = ''): void {
+    if (errorCode !== ErrorCode.NONE) {
+      check(errorCode, null, { group: ['Read', this.#options.group], topic: ['Read', topic] })
+    }
   }
 
   async #commitsById (connection: Connection): Promise<boolean> {

@@ -1,6 +1,7 @@
 /** Sends a member's heartbeats for one generation, and signals when the generation ends or the member is evicted. */
 import { systemClock } from '../../base/clock.ts'
 import { heartbeat } from '../../protocol/apis/heartbeat.ts'
+import { isShutOut } from '../errors/access-error.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
@@ -101,10 +102,18 @@ export class GroupSession {
     while (await this.#lasts(intervalMs)) {
       try {
         await coordinator.request(
-          async connection => check((await connection.request(heartbeat, 4, request)).errorCode),
+          async connection =>
+            check((await connection.request(heartbeat, 4, request)).errorCode, null, { group: ['Read', groupId] }),
           this.#cluster.responseTimeoutMs
         )
       } catch (error) {
+        if (isShutOut(error)) {
+          // The member can no longer keep its partitions. Its next join fails too, unless the cause is gone.
+          if (this.#ended.signal.aborted) return
+          this.end()
+          this.#lost.abort()
+          return onError(error)
+        }
         if (!(error instanceof BrokerError) || error.canRetry) {
           if (this.over.aborted || systemClock.monotonicMs() - heardAtMs < sessionMs) continue
           // The partitions may have been reassigned. That is not certain, because a new coordinator restarts all

@@ -13,11 +13,10 @@ import { type BrokerError, topicError } from '../errors/broker-error.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
-import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { messageIdPrefix } from './message-id.ts'
-import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
+import { namedPartition, namedTimestamp, noSuchPartition, tooLargeFor } from '../producer/message-to-send.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { PartitionChoice } from '../producer/partitioner.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
@@ -129,12 +128,7 @@ export class DelayedWriter {
     headers.add(header, String(when))
     if (ownId !== undefined) headers.add('ringmq-delay-id', ownId)
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
-    if (bytes > topic.bytesMax) {
-      throw new RingMQError(
-        'MESSAGE_TOO_LARGE',
-        `a message has ${bytes} bytes, and topic ${topic.name} takes at most ${topic.bytesMax} (max.message.bytes)`
-      )
-    }
+    if (bytes > topic.bytesMax) throw tooLargeFor(topic, bytes)
 
     const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
     const accumulator = this.#accumulators.get(topic.name, partition) ??
@@ -161,10 +155,12 @@ export class DelayedWriter {
     let topicId = ''
     const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
       const { builder } = batch
-      const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity()
+      const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity(topic)
       let attempts = 0
+      let hasIdentity = false
       try {
         const identity = await inTimeFor(outage)(identityRequest)
+        hasIdentity = true
         if (sequence.producer !== identity) sequence = new ProducerSequence(identity)
         let records = sequence.stamp(builder, Codec.none)
         const stored = await this.#router.requestLeader(topic, partition, true, async (connection, { id }) => {
@@ -180,10 +176,11 @@ export class DelayedWriter {
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
-        if (isRejected(error) && !isForgotten(error) && attempts <= 1) throw error
-        // The sequence numbers that the partition expects are unknown, so the next batch needs a new producer id.
+        if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
+        // The request for a producer id failed, or the sequence numbers that the partition expects are unknown. So the
+        // next batch needs a new producer id.
         if (this.#producer === identityRequest) this.#producer = undefined
-        if (!isRejected(error) || attempts > 1 || !mayBegin) throw error
+        if (!isRejected(error) || attempts !== 1 || !mayBegin) throw error
       }
       return await store(batch, outage, false)
     }
@@ -204,7 +201,7 @@ export class DelayedWriter {
     const { errorCode, errorMessage, badRecord, baseOffset } = (await requestExtension(connection, this.#api, request))
       .topics[0]!
       .partitions[0]!
-    const rejection = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
+    const rejection = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage, 'Write')
     if (rejection !== undefined && badRecord < 0) throw rejection
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }

@@ -1,4 +1,5 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { isDenial } from './broker-error.ts'
 import { RingMQError } from './error.ts'
 
 type Code = 'TLS_FAILED' | 'TLS_REQUIRED' | 'SASL_AUTHENTICATION_FAILED' | 'UNSUPPORTED_SASL_MECHANISM'
@@ -17,3 +18,6 @@ export class AccessError extends RingMQError {
     this.address = formatAddress(address)
   }
 }
+
+/** Whether the client cannot get in, or lacks a right. Only an operator can change that. */
+export const isShutOut = (error: unknown): error is RingMQError => error instanceof AccessError || isDenial(error)

@@ -13,7 +13,8 @@ import { inspect } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { halfCheck } from '../../protocol/apis/half-check.ts'
-import { BrokerError } from '../errors/broker-error.ts'
+import { isShutOut } from '../errors/access-error.ts'
+import { brokerError } from '../errors/broker-error.ts'
 import { guarded } from '../callbacks.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -46,6 +47,8 @@ const waitShare = 0.5
  * one after another, and the broker repeats a check if it gets no decision in time.
  */
 const messagesMax = 100
+/** The pause after a rejected login or a denial. The checks go on, because undecided messages would be rolled back. */
+const shutOutPauseMs = 5000
 
 export class TransactionChecks {
   readonly #cluster: Cluster
@@ -55,6 +58,8 @@ export class TransactionChecks {
   /** A dedicated connection to each leader, because a long poll blocks all later responses on its connection. */
   readonly #connections = new Map<number, Connection>()
   #problem = ''
+  /** Whether the current round failed because of the client's credentials or rights. */
+  #isShutOut = false
 
   constructor (cluster: Cluster, handlers: Handlers, options: CheckOptions) {
     this.#handlers = handlers
@@ -71,6 +76,7 @@ export class TransactionChecks {
       for (const connection of this.#connections.values()) connection.close()
     })
     for (let failures = 0; !draining.aborted;) {
+      this.#isShutOut = false
       try {
         const topics = await this.#cluster.existingTopics(this.#options.topics)
         const endMs = systemClock.monotonicMs() + this.#roundMs
@@ -87,7 +93,7 @@ export class TransactionChecks {
         this.#report(error)
       }
       // The back-off timer must not keep an otherwise idle process alive.
-      await setTimeout(retryDelayMs(++failures), undefined, { ref: false })
+      await setTimeout(this.#isShutOut ? shutOutPauseMs : retryDelayMs(++failures), undefined, { ref: false })
     }
   }
 
@@ -122,7 +128,10 @@ export class TransactionChecks {
           this.#problem = ''
           continue
         }
-        const error = new BrokerError(rejected.partition.errorCode, rejected.partition.errorMessage)
+        const error = brokerError(rejected.partition.errorCode, rejected.partition.errorMessage, {
+          topic: ['Write', rejected.topic.name],
+          transactionalId: ['Write', groupId]
+        })
         if (!error.canRetry) this.#report(error)
         return false
       }
@@ -176,6 +185,7 @@ export class TransactionChecks {
 
   /** Reports an error, unless it is the same as the previous one. */
   #report (error: unknown): void {
+    this.#isShutOut ||= isShutOut(error)
     const text = error instanceof Error ? String(error) : inspect(error)
     const problem = error instanceof RingMQError ? error.code : text
     if (problem === this.#problem) return

@@ -242,6 +242,11 @@ export class JobClient {
     return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }))).tubes
   }
 
+  /** Resolves when the queue has a leader that responds. It needs no right on any tube. */
+  async reach (): Promise<void> {
+    await this.#request(jobTubes, () => ({ limit: 1 }))
+  }
+
   /** Makes buried jobs ready, or delayed ones if none is buried. @returns the number of jobs kicked */
   async kick (tube: string, limit: number): Promise<number> {
     return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { canRepeat: false })).kicked

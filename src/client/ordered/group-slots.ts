@@ -118,7 +118,7 @@ export class GroupSlots {
       const { errorCode, errorMessage, partitions } = await inTime(
         requestExtension(connection, orderedSlots, request, orderedMessages)
       )
-      checkTopic(name, errorCode, errorMessage)
+      checkTopic(name, errorCode, errorMessage, 'Write')
       return { id, partitions }
     })
   }

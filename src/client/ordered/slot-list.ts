@@ -29,7 +29,7 @@ async function partitionsOf (cluster: Cluster, name: string): Promise<readonly n
     { name, slots: [] },
     orderedMessages
   )
-  check(errorCode, errorMessage)
+  check(errorCode, errorMessage, { topic: ['Describe', name] })
   return partitions
 }
 

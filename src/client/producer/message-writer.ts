@@ -2,7 +2,6 @@
 import { systemClock } from '../../base/clock.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
-import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
 import {
@@ -11,7 +10,8 @@ import {
   namedTimestamp,
   noSuchPartition,
   SendBatchError,
-  type SentMessage
+  type SentMessage,
+  tooLargeFor
 } from './message-to-send.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { PartitionChoice } from './partitioner.ts'
@@ -204,17 +204,12 @@ export class MessageWriter {
   }
 
   #check (message: RawSend, topic: KnownTopic): void {
-    const { name, bytesMax } = topic
+    const { bytesMax } = topic
     // Skip the exact count if the message fits even at three UTF-8 bytes per code unit, the maximum. Also skip it with
     // compression, which may make an oversized message fit.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
-    if (bytes > bytesMax) {
-      throw new RingMQError(
-        'MESSAGE_TOO_LARGE',
-        `a message has ${bytes} bytes, and topic ${name} takes at most ${bytesMax} (max.message.bytes)`
-      )
-    }
+    if (bytes > bytesMax) throw tooLargeFor(topic, bytes)
   }
 
   #append (message: RawSend, topic: KnownTopic, nowMs: number): Placed {

@@ -40,7 +40,8 @@ export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
 const unstored: ReadonlySet<string> = new Set([
   'NOT_ENOUGH_REPLICAS',
   'LEADER_NOT_AVAILABLE',
-  'UNKNOWN_TOPIC_OR_PARTITION'
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'THROTTLING_QUOTA_EXCEEDED'
 ])
 
 export function openBatch (batch: BatchBuilder): OpenBatch {

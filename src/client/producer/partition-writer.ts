@@ -23,6 +23,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
+import { isShutOut } from '../errors/access-error.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -218,7 +219,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   async #connect (isAgain: boolean): Promise<Connection> {
     const { topic, partition, acks } = this.#options
     if (acks === -1 && this.#sequence.producer === undefined) {
-      const producer = await this.#router.cluster.producerIdentity()
+      const producer = await this.#router.cluster.producerIdentity(topic)
       // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
       this.#sequence.producer ??= producer
     }
@@ -290,7 +291,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = splitIndex(errorCode, recordErrors, builder.count)
-    checkTopic(topic, errorCode, errorMessage)
+    checkTopic(topic, errorCode, errorMessage, 'Write')
     onDuplicates?.(duplicateCount)
     return baseOffset
   }
@@ -331,7 +332,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     if (first === undefined) return
     if (first.records !== undefined) this.#sequence.next = first.sequence
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
-    for (const batch of given) if (!batch.mayBeStored) batch.reject(failure)
+    for (const batch of given) {
+      if (!batch.mayBeStored) batch.reject(failure)
+      // A broker closes the connections of a deleted user, and only the next login shows why.
+      else if (isShutOut(failure)) batch.failure = failure
+    }
     this.#batches = this.#batches.filter(batch => batch.mayBeStored || !given.has(batch))
     this.#renumber()
   }
@@ -353,7 +358,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const { topic, partition } = this.#options
     return new RingMQError(
       'OUTCOME_UNKNOWN',
-      `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored`,
+      `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored` +
+        (isShutOut(cause) ? ` (${cause.message})` : ''),
       { cause }
     )
   }

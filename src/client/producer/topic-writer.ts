@@ -90,7 +90,7 @@ export class TopicWriter {
         `topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${options.partition}`
       )
     }
-    const known = { ...topic, bytesMax: await cluster.messageBytesMax(topic.name) }
+    const known = { ...topic, ...await cluster.sizeLimit(topic.name) }
     const router = new TopicRouter(cluster)
     router.learn(known)
     return new TopicWriter(router, options, known)

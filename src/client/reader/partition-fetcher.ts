@@ -13,7 +13,7 @@ import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retryDelayMs, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -405,7 +405,7 @@ export class PartitionFetcher {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
-      const error = new BrokerError(errorCode)
+      const error = brokerError(errorCode, null, { topic: ['Read', source.topic] })
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }

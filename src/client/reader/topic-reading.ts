@@ -159,7 +159,7 @@ export class TopicReading {
         )
         check(errorCode)
         if (response!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
-        check(response!.errorCode)
+        check(response!.errorCode, null, { topic: ['Read', topic] })
         return response!.records
       })
       const messages = Array.from(

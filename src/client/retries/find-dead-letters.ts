@@ -26,6 +26,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
         of (await (await cluster.any()).request(describeConfigs, 4, { resources })).results
     ) {
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // the topic has just been deleted
+      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) continue // the client may not use this topic's letters
       check(errorCode, errorMessage)
       const [retryOf, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
       const of = parseRetryOf(retryOf ?? '')

@@ -1,8 +1,9 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
-import { checkTopic } from '../errors/broker-error.ts'
+import { check, checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs, retrying } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { SerialAccumulator, Accumulators } from '../producer/accumulator.ts'
@@ -226,7 +227,8 @@ export class OpenTransaction implements Transaction {
       const baseOffset = await this.#router.requestLeader(topic, partition, true, async connection => {
         attempts++
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
-        checkTopic(topic, errorCode, errorMessage)
+        if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) check(errorCode, null, this.#session.needs)
+        checkTopic(topic, errorCode, errorMessage, 'Write')
         return baseOffset
       })
       this.#stored ??= { topic, partition, offset: baseOffset }

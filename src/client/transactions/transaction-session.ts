@@ -22,7 +22,7 @@ import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { endTxn } from '../../protocol/apis/end-txn.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { txnOffsetCommit } from '../../protocol/apis/txn-offset-commit.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, check, type Needs } from '../errors/broker-error.ts'
 import type { Cluster, ProducerIdentity } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -88,8 +88,8 @@ const lostErrors: ReadonlySet<string> = new Set([
   'UNKNOWN_PRODUCER_ID'
 ])
 
-/** The errors that brokers without transactions return. */
-const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'])
+/** The error with which brokers without transactions respond to FindCoordinator. */
+const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST'])
 
 /** The errors of a commit request which prove that the transaction is not committed, not even by an earlier attempt. */
 const undecidedErrors: ReadonlySet<string> = new Set(['TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE'])
@@ -123,6 +123,11 @@ export class TransactionSession {
     return this.#options.transactionalId
   }
 
+  /** The right that every request of a transaction needs. */
+  get needs (): Needs {
+    return { transactionalId: ['Write', this.transactionalId] }
+  }
+
   /** Returns the identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */
   async identity (): Promise<TransactionIdentity> {
     if (this.#fenced !== undefined) throw this.#fenced
@@ -154,7 +159,7 @@ export class TransactionSession {
     const { transactionalId, transactionMs: transactionTimeoutMs } = this.#options
     const { producerId = -1, epoch: producerEpoch = -1 } = this.#identity ?? {}
     return await this.#coordinator.request(async connection => {
-      const { finalizedFeatures } = await connection.request(apiVersions, 3, software)
+      const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, software)
       const isSecond = finalizedFeatures.some(({ name, maxVersionLevel }) =>
         name === versionFeature && maxVersionLevel >= 2
       )
@@ -164,7 +169,16 @@ export class TransactionSession {
         producerId,
         producerEpoch
       })
-      check(response.errorCode)
+      // Below the feature level of transactions, a broker responds with the code of a denial. A real denial must not be
+      // taken for that, because a retrying consumer would then continue without transactions.
+      const isBelowLevel = supportedFeatures.some(({ name }) => name === levelFeature) &&
+        !finalizedFeatures.some(({ name, maxVersionLevel }) =>
+          name === levelFeature && maxVersionLevel >= transactionsTopic.level
+        )
+      if (isBelowLevel && response.errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
+        throw new BrokerError(ErrorCode.INVALID_REQUEST, 'this broker has no transactions')
+      }
+      check(response.errorCode, null, this.needs)
       return {
         producerId: response.producerId,
         epoch: response.producerEpoch,
@@ -235,11 +249,13 @@ export class TransactionSession {
         producerEpoch,
         topics
       })
-      const codes = response.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
-        code => code !== ErrorCode.NONE
-      )
-      // If one partition fails, the others report OPERATION_NOT_ATTEMPTED, so look for the real error.
-      check(codes.find(code => code !== ErrorCode.OPERATION_NOT_ATTEMPTED) ?? ErrorCode.NONE)
+      for (const { name, partitions } of response.topics) {
+        for (const { errorCode } of partitions) {
+          // If one partition fails, the others report OPERATION_NOT_ATTEMPTED, so look for the real error.
+          if (errorCode === ErrorCode.OPERATION_NOT_ATTEMPTED) continue
+          check(errorCode, null, { ...this.needs, topic: ['Write', name] })
+        }
+      }
     })
   }
 
@@ -251,11 +267,14 @@ export class TransactionSession {
   ): Promise<void> {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch, version } = identity
+    const needs: Needs = { ...this.needs, group: ['Read', groupId] }
     if (version === 1) {
       await this.#coordinator.request(async connection =>
         check(
           (await connection.request(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId }))
-            .errorCode
+            .errorCode,
+          null,
+          needs
         )
       )
     }
@@ -281,7 +300,9 @@ export class TransactionSession {
         unknownSinceMs ??= systemClock.monotonicMs()
         await this.#checkPartitions(offsets, systemClock.monotonicMs() - unknownSinceMs < unknownMsMax)
       }
-      for (const code of codes) check(code)
+      for (const { name, partitions } of response.topics) {
+        for (const { errorCode } of partitions) check(errorCode, null, { ...needs, topic: ['Read', name] })
+      }
     })
   }
 
@@ -380,7 +401,7 @@ export class TransactionSession {
       })
       // A non-retriable error means that this attempt had no effect.
       if (reply.errorCode !== ErrorCode.NONE && !isRetriable(reply.errorCode)) uncertainAttempts.count--
-      check(reply.errorCode)
+      check(reply.errorCode, null, this.needs)
       return reply
     })
     this.#confirmedAtMs = systemClock.wallMs()

@@ -76,7 +76,7 @@ t.test('close ends what waits at once, and nothing is tried again', async t => {
   const requested = Promise.withResolvers<void>()
   const address = await serve(t, socket => socket.once('data', () => requested.resolve()))
   const cluster = new Cluster({ brokers: [address], timeoutMs: 600_000 })
-  const waiting = cluster.producerIdentity()
+  const waiting = cluster.producerIdentity('orders')
   await requested.promise
   cluster.close()
   await t.rejects(waiting, ClosedError)
