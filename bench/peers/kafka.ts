@@ -130,6 +130,8 @@ export interface KafkaOptions {
    * table write tens of GB.
    */
   readonly settings?: readonly string[]
+  /** Further listeners on the loopback. The protocol is one such as `SASL_SSL`. */
+  readonly listeners?: ReadonlyArray<{ readonly name: string, readonly protocol: string, readonly port: number }>
   /** The JVM's flags, apart from the heap size. By default those of Kafka's own start script. */
   readonly javaFlags?: readonly string[]
 }
@@ -154,11 +156,18 @@ export async function startKafka (
     answers = accepts,
     heapMegabytes = 1024,
     settings = ['log.segment.delete.delay.ms=1000'],
+    listeners = [],
     javaFlags = startScriptFlags
   }: KafkaOptions = {}
 ): Promise<KafkaNode> {
   const classpath = await kafkaClasspath()
   const [port, controllerPort] = [await freePort(), await freePort()]
+  const all = [
+    { name: 'PLAINTEXT', protocol: 'PLAINTEXT', port },
+    { name: 'CONTROLLER', protocol: 'PLAINTEXT', port: controllerPort },
+    ...listeners
+  ]
+  const addresses = all.map(({ name, port }) => `${name}://127.0.0.1:${port}`).join(',')
   const fresh = !existsSync(join(dataDir, 'log', 'meta.properties'))
   mkdirSync(dataDir, { recursive: true })
   const properties = join(dataDir, 'server.properties')
@@ -168,10 +177,10 @@ export async function startKafka (
       'process.roles=broker,controller',
       'node.id=1',
       `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
-      `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
-      `advertised.listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
+      `listeners=${addresses}`,
+      `advertised.listeners=${addresses}`,
       'controller.listener.names=CONTROLLER',
-      'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
+      `listener.security.protocol.map=${all.map(({ name, protocol }) => `${name}:${protocol}`).join(',')}`,
       'inter.broker.listener.name=PLAINTEXT',
       `log.dirs=${join(dataDir, 'log')}`,
       'num.partitions=1',
