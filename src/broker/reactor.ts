@@ -47,6 +47,7 @@ import type { ListenAt } from '../net/peers/transport.ts'
 import type { OpenedAudit } from './open-audit.ts'
 import type { OpenLogins } from './open-logins.ts'
 import { openJobs } from './open-jobs.ts'
+import type { openQuotas } from './open-quotas.ts'
 import { openListener } from './open-listener.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -122,7 +123,8 @@ export function reactorProgram (
       const guard = isOff ? undefined : (await import('../net/kafka/rights/rules.ts')).guard
       const logins = isOff ? undefined : (await import('./open-logins.ts')).loginOpener(context, ports)
       const tls = await ports.openTls?.(audit?.audit ?? noAudit)
-      return new Reactor(context, ports, guard, audit, logins, tls).program()
+      const quotas = isOff ? undefined : (await import('./open-quotas.ts')).openQuotas
+      return new Reactor(context, ports, guard, audit, logins, tls, quotas).program()
     }
   }
 }
@@ -141,6 +143,7 @@ class Reactor {
   readonly #openedAudit: OpenedAudit | undefined
   readonly #openLogins: OpenLogins | undefined
   readonly #tls: ClientTls | undefined
+  readonly #openQuotas: typeof openQuotas | undefined
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -172,7 +175,8 @@ class Reactor {
     guard: Guard | undefined,
     audit: OpenedAudit | undefined,
     logins: OpenLogins | undefined,
-    tls: ClientTls | undefined
+    tls: ClientTls | undefined,
+    quotas: typeof openQuotas | undefined
   ) {
     const { init, thread, threads } = context
     const { config } = init
@@ -190,6 +194,7 @@ class Reactor {
     this.#openedAudit = audit
     this.#openLogins = logins
     this.#tls = tls
+    this.#openQuotas = quotas
     this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
     this.#reader = new SegmentReader({
@@ -335,6 +340,7 @@ class Reactor {
         bytesMax: creditBytesMax
       })
     })
+    this.#openQuotas?.(gateway, threads, this.#ports.clock, this.#metrics)
     this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
     const memoryBytes = Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads))
     this.#kafka = new KafkaServer({

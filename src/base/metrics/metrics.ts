@@ -83,6 +83,16 @@ const apiKeys = [
 export const apiIndex = (key: number): number =>
   key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 64 ? 96 + key - ownApiKey : 95
 
+/** The client quotas. */
+export const quotaNames = [
+  'producer_byte_rate',
+  'consumer_byte_rate',
+  'request_percentage',
+  'controller_mutation_rate',
+  'connection_creation_rate',
+  'ringmq.connections'
+] as const
+
 /** The classes of errors in responses. They are coarse on purpose: each class calls for action by a different party. */
 export const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
 export type ErrorClass = (typeof errorClasses)[number]
@@ -164,6 +174,12 @@ export const metrics = {
     'Failed requests for the partition of a message group'
   ),
   readsPaused: counter('reads_paused_total', 'Times that backpressure paused reading from a connection'),
+  quotaThrottles: counters(
+    'quota_throttles_total',
+    'Times that a quota has throttled or rejected a client',
+    'quota',
+    quotaNames
+  ),
 
   produceSeconds: histogram(
     'produce_seconds',

@@ -36,6 +36,7 @@ import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MetadataCache } from './metadata-cache.ts'
+import type { QuotaReport, Quotas } from './quotas.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 import { Rights, type RightsPolicy } from './rights.ts'
 import { SecurityCache } from './security-cache.ts'
@@ -127,6 +128,8 @@ export class Gateway implements Actor {
   readonly rights: Rights | undefined
   /** Gives clients of all protocols their principal. Undefined if security is off. */
   logins: Logins | undefined
+  /** Undefined if security is off. */
+  quotas: Quotas | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -202,7 +205,11 @@ export class Gateway implements Actor {
       case 'sweep':
         for (const server of this.#servers) server.sweep(sweepMs)
         if (this.metadata.ready) this.security?.sync()
+        this.quotas?.sweep()
         this.#out.timer(sweepMs, sweep)
+        break
+      case 'quota-report':
+        this.quotas?.receive(message as QuotaReport)
         break
       case 'resubscribe':
         this.#subscribe()

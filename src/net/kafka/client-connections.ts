@@ -92,10 +92,13 @@ export class ClientConnections {
     thread: ThreadAddresses | undefined
   ): void {
     const shortage = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
-    const rejection = shortage !== undefined && this.#parts.logins?.makeRoom() === true ? undefined : shortage
+    const isFull = shortage !== undefined && this.#parts.logins?.makeRoom() !== true
+    const admitted = isFull ? shortage : this.#parts.gateway.quotas?.open(remote, () => session.connection.resume())
+    const rejection = typeof admitted === 'string' ? admitted : undefined
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
+    if (typeof admitted === 'object') session.throttle = admitted
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
   }
 

@@ -28,6 +28,7 @@ import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/features.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
+import { handleWithQuotas } from './throttling.ts'
 
 export type KafkaServerOptions = RequestOptions & ConnectionOptions
 
@@ -147,7 +148,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     session.login?.limitWait(request)
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
-    if (!handler(exchange, request, this)) {
+    const isTaken = session.throttle?.select(header.clientId ?? '') === true
+      ? handleWithQuotas(handler, exchange, request, this, end - start)
+      : handler(exchange, request, this)
+    if (!isTaken) {
       this.metrics.add(metrics.readsPaused)
       return false
     }

@@ -7,9 +7,11 @@ import { Mailbox } from '../../runtime/mailbox.ts'
 import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 import type { FetchSession } from './fetch-session.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
+import { throttleResponse } from './throttling.ts'
 
 /** The most requests that one client may have in flight; above it, the socket is not read. A power of two. */
 const exchangesMax = 128
@@ -62,6 +64,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Who sends the requests. It is final before the first request reaches a handler. */
   caller: Caller
   login: SessionLogin | undefined
+  /** Applies the client's quotas. Undefined if security is off. */
+  throttle: Throttle | undefined
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
@@ -111,6 +115,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   handleClosed (): void {
     this.#host.handleClosed(this)
+    this.throttle?.close()
     this.login?.closed()
     // Release the finished exchanges and abandon the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
@@ -127,6 +132,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
   admits (): boolean {
+    if (this.throttle?.admits() === false) return false
     if (this.#exchanges.count < exchangesMax && !this.#largeResponse) return true
     this.#stalled = true
     return false
@@ -183,11 +189,13 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   /** Encodes the completed responses at the head of the queue and writes them to the socket. */
   flush (): void {
-    const { connection } = this
+    const { connection, throttle } = this
+    const startedMs = throttle?.beginWork()
     for (let exchange; (exchange = this.#exchanges.peek()) !== undefined && exchange.done; this.#exchanges.shift()) {
       if (exchange.silent || connection.closed) {
         exchange.work?.release()
       } else {
+        if (throttle !== undefined) throttleResponse(throttle, exchange)
         writeResponse(this.#writer, exchange.api, exchange.version, exchange.correlationId, exchange.response as never)
         if (exchange.work !== undefined) connection.lend(exchange.work)
       }
@@ -200,6 +208,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     if (this.#exchanges.count === 0) this.#largeResponse = false
     // The kernel usually accepts all bytes within the call, so the next responses can reuse the memory.
     if (connection.flush()) this.#writer.takeBack(written)
+    throttle?.endWork(startedMs!)
     this.#resume()
   }
 

@@ -106,8 +106,7 @@ export class SaslLogin implements SessionLogin {
     if (!this.#parts.logins.isReady && this.#implied.principal !== adminPrincipal) {
       return this.#close('the broker has not reached the controller since its start')
     }
-    this.#admit(this.#implied)
-    return undefined
+    return this.#admit(this.#implied) ? undefined : false
   }
 
   limitWait (request: { maxWaitMs?: number }): void {
@@ -228,8 +227,9 @@ export class SaslLogin implements SessionLogin {
     if (mechanism !== 'none') this.#cleanups.defer(() => memory.leave(principal))
   }
 
-  #admit (caller: Caller): void {
-    const { connection, listener } = this.#session
+  /** Returns false if a quota has closed the connection. */
+  #admit (caller: Caller): boolean {
+    const { connection, listener, throttle } = this.#session
     const { logins, gateway: { audit } } = this.#parts
     this.#session.caller = caller
     this.#isLoggedIn = true
@@ -239,6 +239,9 @@ export class SaslLogin implements SessionLogin {
       this.#cleanups.defer(audit.insecure({ kind: 'plaintext-client', ...where }))
     }
     if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
+    const rejection = throttle?.logIn(caller.principal)
+    if (rejection !== undefined) connection.destroy(rejection)
+    return rejection === undefined
   }
 
   #close (reason: string): false {

@@ -34,13 +34,12 @@ export function askController<R extends Reply, Response> (
 ): void {
   callForClient(exchange, context, context.gateway.controller, body, deadlineMs, reply => {
     exchange.respond(
-      reply.kind === 'undeliverable' ? failed(...undelivered(reply as Undeliverable)) : succeeded(reply as R)
+      reply.kind === 'undeliverable' ? failed(...rejection(reply as Undeliverable)) : succeeded(reply as R)
     )
   })
 }
 
-/** Returns the retriable error for a request that got no reply from the controller. */
-export function undelivered ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {
+function rejection ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {
   return reason === 'expired'
     ? [ErrorCode.REQUEST_TIMED_OUT, 'the request to the controller timed out']
     : [ErrorCode.NOT_CONTROLLER, 'the controller is not available']

@@ -1,20 +1,14 @@
 /** What the handlers for users, ACLs and quotas share: reading current tables, and changing them with an audit. */
-import type {
-  AlterSecurity,
-  SecurityAltered,
-  SecurityEdit,
-  SecurityResult
-} from '../../../actors/controller/messages.ts'
+import type { Outcome, SecurityAltered, SecurityEdit, SecurityResult } from '../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
 import { encodeInPlace } from '../../../base/encoding/msgpack.ts'
-import type { Undeliverable } from '../../../runtime/actor.ts'
 import type { Change } from '../../../security/audit.ts'
 import { entityText } from '../../../security/quota.ts'
 import { securityLimits } from '../../../security/tables.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
-import { controllerDeadlineMs, undelivered } from './ask-controller.ts'
+import { askController, controllerDeadlineMs } from './ask-controller.ts'
 import { callForClient } from './ask-one.ts'
 
 export interface Rejected {
@@ -57,11 +51,11 @@ export interface Alteration<Item> {
 /** Sends the valid elements of a request to the controller, and completes the exchange. */
 export function alterSecurity<Item> (
   exchange: Exchange,
-  { gateway }: RequestContext,
+  context: RequestContext,
   { items, editOf, validateOnly = false, response }: Alteration<Item>
 ): void {
   const rejectAll = (rejection: Rejected): void => exchange.respond(response(items.map(() => rejection)))
-  if (gateway.security === undefined) return rejectAll(securityOff)
+  if (context.gateway.security === undefined) return rejectAll(securityOff)
   if (items.length > securityLimits.requestEntries) return rejectAll(tooLarge)
   const parts = items.map(editOf)
   const edits = parts.filter(part => 'kind' in part)
@@ -71,24 +65,28 @@ export function alterSecurity<Item> (
   }
   const { caller } = exchange.session
   const author = caller.principal.slice(0, authorLengthMax)
-  const request = { kind: 'alter-security', author, edits, validateOnly } satisfies Partial<AlterSecurity>
-  exchange.session.holdForLargeResponse()
-  // The request stays tracked if the client disconnects, because that must not keep its change out of the audit log.
-  gateway.call(gateway.controller, request, controllerDeadlineMs(alterMs), reply => {
-    const { errorCode, errorMessage, results = [] } = reply.kind === 'undeliverable'
-      ? { ...rejected(...undelivered(reply as Undeliverable)), results: undefined }
-      : reply as SecurityAltered
+  const conclude = ({ results, ...whole }: Outcome & Pick<SecurityAltered, 'results'>): unknown => {
     let next = 0
-    exchange.respond(response(parts.map(part => {
+    return response(parts.map(part => {
       if (!('kind' in part)) return part
-      const result = results[next++] ?? { errorCode, errorMessage }
+      const result = results[next++] ?? whole
       const failure = result.errorCode === ErrorCode.NONE ? undefined : errorName(result.errorCode)
       for (const change of validateOnly ? [] : changesOf(part, result)) {
-        gateway.audit.change(caller, { api: exchange.api.name, ...change, failure })
+        context.gateway.audit.change(caller, { api: exchange.api.name, ...change, failure })
       }
       return result
-    })))
-  })
+    }))
+  }
+  exchange.session.holdForLargeResponse()
+  exchange.outlivesClient = true
+  askController(
+    exchange,
+    context,
+    { kind: 'alter-security', author, edits, validateOnly },
+    controllerDeadlineMs(alterMs),
+    (errorCode, errorMessage) => conclude({ errorCode, errorMessage, results: [] }),
+    (reply: SecurityAltered) => conclude(reply)
+  )
 }
 
 function changesOf (edit: SecurityEdit, result: SecurityResult): Array<Pick<Change, 'resource' | 'detail'>> {

@@ -19,6 +19,7 @@ import type { RequestContext } from '../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from './ask-controller.ts'
 import { topicDescriber } from './configs.ts'
 import { repeated } from './distinct.ts'
+import { chargeMutations, rejectOverQuota } from './mutation-quota.ts'
 import { topicDefaults, withDefaults } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
@@ -66,15 +67,20 @@ export function handleCreateTopics (
     return true
   }
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    topics: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
   askController(
     exchange,
     context,
     { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs },
     controllerDeadlineMs(timeoutMs),
-    (errorCode, errorMessage): Response => ({
-      topics: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
-    }),
-    ({ results }: TopicsCreated) => succeeded(results)
+    failed,
+    ({ results }: TopicsCreated) => {
+      if (!request.validateOnly) chargeMutations(exchange, results, ({ partitions }) => partitions)
+      return succeeded(results)
+    }
   )
   return true
 }
@@ -165,16 +171,24 @@ export function handleCreatePartitions (
     exchange.respond({ results: rejected } satisfies Response)
     return true
   }
+  const added = new Map(
+    topics.map(({ name, count }) => [name, count - (context.metadata.byName(name)?.partitions.length ?? 0)])
+  )
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
   askController(
     exchange,
     context,
     { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
     controllerDeadlineMs(timeoutMs),
-    (errorCode, errorMessage): Response => ({
-      results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
-    }),
-    ({ results }: PartitionsCreated): Response => ({ results: [...rejected, ...results] })
+    failed,
+    ({ results }: PartitionsCreated): Response => {
+      if (!request.validateOnly) chargeMutations(exchange, results, ({ name }) => added.get(name)!)
+      return { results: [...rejected, ...results] }
+    }
   )
   return true
 }
@@ -205,28 +219,35 @@ export function handleDeleteTopics (
     exchange.respond({ topics: rejected } satisfies Response)
     return true
   }
+  const known = topics.flatMap(({ name, id }) => context.metadata.find(name ?? '', id ?? '') ?? [])
+  const sizes = new Map<TopicId | null, number>(known.map(({ id, partitions }) => [id, partitions.length]))
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    topics: [
+      ...rejected,
+      ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))
+    ]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
   askController(
     exchange,
     context,
     { kind: 'delete-topics', topics },
     controllerDeadlineMs(request.timeoutMs),
-    (errorCode, errorMessage): Response => ({
-      topics: [
-        ...rejected,
-        ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))
-      ]
-    }),
-    ({ results }: TopicsDeleted): Response => ({
-      topics: [
-        ...rejected,
-        ...results.map(({ name, id, errorCode, errorMessage }) => ({
-          name,
-          topicId: id ?? zeroUuid,
-          errorCode,
-          errorMessage
-        }))
-      ]
-    })
+    failed,
+    ({ results }: TopicsDeleted): Response => {
+      chargeMutations(exchange, results, ({ id }) => sizes.get(id) ?? 0)
+      return {
+        topics: [
+          ...rejected,
+          ...results.map(({ name, id, errorCode, errorMessage }) => ({
+            name,
+            topicId: id ?? zeroUuid,
+            errorCode,
+            errorMessage
+          }))
+        ]
+      }
+    }
   )
   return true
 }

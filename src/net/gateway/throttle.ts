@@ -1,0 +1,145 @@
+/**
+ * Applies the quotas to one connection, as in KIP-219: a request is served and charged, and the connection then admits
+ * nothing until the debt at that moment is paid. Connections that share a quota therefore take turns.
+ */
+import { adminPrincipal, principalOf } from '../../security/caller.ts'
+import type { Quota, QuotaName } from '../../security/quota.ts'
+import { clientLimits, type Limit } from '../../security/quota-limits.ts'
+
+/** The quotas of the thread. */
+export interface ThrottleHost {
+  readonly stored: ReadonlyMap<string, Quota>
+  /** Changes whenever `stored` does. */
+  readonly revision: number
+  nowMs(): number
+  /** Returns a function that cancels the call. */
+  later(delayMs: number, callback: () => void): () => void
+  /** Returns the time until the quota is out of debt. */
+  charge(limit: Limit, amount: number): number
+  countThrottle(name: QuotaName): void
+  /** Counts a connection, or returns why the limit rejects it. */
+  addConnection(key: string, limit: Limit | undefined): string | undefined
+  removeConnection(key: string): void
+}
+
+/** Clients time out after about this long. */
+export const throttleMsMax = 30_000
+/** Kafka's bound. Even a tiny `request_percentage` then leaves an administrator a way to remove it. */
+const workThrottleMsMax = 1000
+/** A connection that waits for a deep debt checks this often, so that it notices a raised quota. */
+const recheckMs = 1000
+
+export class Throttle {
+  readonly #host: ThrottleHost
+  readonly #resume: () => void
+  /** The keys under which this connection is counted: that of its address, and later that of its user. */
+  #counted: string[]
+  #principal: string | undefined
+  #clientId = ''
+  #revision = -1
+  #limits: ReadonlyMap<QuotaName, Limit> = new Map()
+  /** The monotonic time at which the throttle ends, or 0 if there is none. */
+  #untilMs = 0
+  #cancelTimer: (() => void) | undefined
+
+  constructor (host: ThrottleHost, addressKey: string, resume: () => void) {
+    this.#host = host
+    this.#counted = [addressKey]
+    this.#resume = resume
+  }
+
+  /**
+   * Counts the connection for its user. Only the first call has an effect, because a principal never changes.
+   * @returns the reason to close the connection, if the user has too many
+   */
+  logIn (principal: string): string | undefined {
+    if (this.#principal !== undefined || this.#counted.length === 0) return undefined
+    this.#principal = principal
+    this.select('')
+    // The administrator must be able to remove a default quota that is too low.
+    const limit = principal === adminPrincipal ? undefined : this.#limits.get('ringmq.connections')
+    const rejection = this.#host.addConnection(principal, limit)
+    if (rejection === undefined) this.#counted.push(principal)
+    return rejection
+  }
+
+  /** Selects the quotas for a request. Returns whether there are any. */
+  select (clientId: string): boolean {
+    const { revision, stored } = this.#host
+    if (this.#principal !== undefined && (revision !== this.#revision || clientId !== this.#clientId)) {
+      this.#revision = revision
+      this.#clientId = clientId
+      this.#limits = clientLimits(stored, { user: this.#principal.slice(principalOf('').length), clientId })
+    }
+    return this.#limits.size > 0
+  }
+
+  /** Returns the value of a selected quota, or undefined if the client has none. */
+  valueOf (name: QuotaName): number | undefined {
+    return this.#limits.get(name)?.value
+  }
+
+  /** Whether the connection may begin a request. If not, it is resumed when the throttle ends. */
+  admits (): boolean {
+    const { remainingMs } = this
+    if (remainingMs > 0) {
+      this.#cancelTimer ??= this.#host.later(remainingMs, () => {
+        this.#cancelTimer = undefined
+        this.#resume()
+      })
+    }
+    return remainingMs === 0
+  }
+
+  /** The whole milliseconds until the throttle ends. */
+  get remainingMs (): number {
+    if (this.#untilMs === 0) return 0
+    const remainingMs = Math.max(0, Math.ceil(this.#untilMs - this.#host.nowMs()))
+    if (remainingMs === 0) this.#untilMs = 0
+    return Math.min(remainingMs, throttleMsMax)
+  }
+
+  /** Charges a quota without throttling, and returns the time until it is out of debt. */
+  spend (name: QuotaName, amount: number): number {
+    const limit = this.#limits.get(name)
+    return limit === undefined ? 0 : this.#host.charge(limit, amount)
+  }
+
+  /** Charges a quota, and throttles the connection if that leaves a debt. */
+  charge (name: QuotaName, amount: number): void {
+    this.#throttle(name, this.spend(name, amount))
+  }
+
+  /**
+   * Whether a quota's debt exceeds the longest throttle. Serving the request would then break the quota, as would a
+   * client that escapes each throttle by reconnecting. The connection is throttled instead, and nothing is charged.
+   */
+  isExhausted (name: QuotaName): boolean {
+    if (this.spend(name, 0) <= throttleMsMax) return false
+    this.#throttle(name, recheckMs)
+    return true
+  }
+
+  /** Returns the start time for {@link endWork}, or 0 if the client's work is not limited. */
+  beginWork (): number {
+    return this.#limits.has('request_percentage') ? this.#host.nowMs() : 0
+  }
+
+  endWork (startedMs: number): void {
+    if (startedMs === 0) return
+    const debtMs = this.spend('request_percentage', this.#host.nowMs() - startedMs)
+    this.#throttle('request_percentage', Math.min(debtMs, workThrottleMsMax))
+  }
+
+  close (): void {
+    this.#cancelTimer?.()
+    for (const key of this.#counted) this.#host.removeConnection(key)
+    this.#counted = []
+  }
+
+  #throttle (name: QuotaName, durationMs: number): void {
+    if (durationMs === 0) return
+    this.#host.countThrottle(name)
+    this.#untilMs = Math.max(this.#untilMs, this.#host.nowMs() + Math.min(durationMs, throttleMsMax))
+  }
+}

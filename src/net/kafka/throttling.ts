@@ -1,0 +1,70 @@
+/** Charges Kafka requests and responses to the client's quotas, and tells the client how long it is throttled. */
+import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/api.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { Throttle } from '../gateway/throttle.ts'
+
+type FetchResponse = ResponseOf<typeof apis.fetch>
+
+/** The part of an exchange that throttling uses. */
+interface Throttled {
+  readonly session: { readonly throttle: Throttle | undefined }
+  readonly api: AnyApi
+  response: unknown
+  respond(response: unknown): void
+}
+
+const producing = new Set<AnyApi>([
+  apis.produce,
+  apis.delayedProduce,
+  apis.halfPrepare,
+  apis.orderedProduce,
+  apis.jobPut
+])
+
+/**
+ * Handles the request of a client that has quotas. A request is charged only once it is taken, because one that has to
+ * wait is offered again.
+ *
+ * @param bytes  the size of the request
+ * @returns whether the request was taken, as a handler does
+ */
+export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
+  handler: (exchange: Exchange, request: Request, context: Context) => boolean,
+  exchange: Exchange,
+  request: Request,
+  context: Context,
+  bytes: number
+): boolean {
+  const throttle = exchange.session.throttle!
+  const isProducing = producing.has(exchange.api)
+  if (isProducing && throttle.isExhausted('producer_byte_rate') && !throttle.admits()) return false
+  if (exchange.api === apis.fetch && throttle.isExhausted('consumer_byte_rate')) {
+    exchange.respond({ sessionId: 0, topics: [] } satisfies FetchResponse)
+    return true
+  }
+  const startedMs = throttle.beginWork()
+  if (exchange.api === apis.fetch) {
+    // A second's worth at a time keeps the throttles short.
+    const fetch = request as RequestOf<typeof apis.fetch>
+    fetch.maxBytes = Math.min(fetch.maxBytes, throttle.valueOf('consumer_byte_rate') ?? Infinity)
+  }
+  if (!handler(exchange, request, context)) return false
+  if (isProducing) throttle.charge('producer_byte_rate', bytes)
+  throttle.endWork(startedMs)
+  return true
+}
+
+/** Called before a response is encoded. A fetch is charged here, because its size is not known earlier. */
+export function throttleResponse (throttle: Throttle, exchange: Throttled): void {
+  if (exchange.api === apis.fetch && throttle.valueOf('consumer_byte_rate') !== undefined) {
+    let bytes = 0
+    for (const { partitions } of (exchange.response as FetchResponse).topics) {
+      for (const { records } of partitions) bytes += records?.length ?? 0
+    }
+    // A consumer that has reached the end must not wait for the debt of others.
+    if (bytes > 0) throttle.charge('consumer_byte_rate', bytes)
+  }
+  const throttleTimeMs = throttle.remainingMs
+  // Handlers may share a response among exchanges, so it is copied.
+  if (throttleTimeMs > 0) exchange.response = { ...exchange.response as object, throttleTimeMs }
+}

@@ -1,0 +1,69 @@
+/** Finds the quota that applies to a client, with Kafka's precedence, and the clients that it shares that quota with. */
+import { entityKey, type Quota, type QuotaEntity, type QuotaName } from './quota.ts'
+
+export interface Limit {
+  readonly name: QuotaName
+  readonly value: number
+  /** Clients with the same key share the quota. */
+  readonly key: string
+  /** The key of the user as a whole, for when there are too many keys. */
+  readonly fallbackKey: string
+}
+
+export interface QuotaClient {
+  /** The principal without its type. */
+  readonly user: string
+  readonly clientId: string
+}
+
+type Quotas = ReadonlyMap<string, Quota>
+
+/** Clients choose their ids, so longer ones are cut to bound the size of a key. */
+const clientIdLengthMax = 256
+
+/** Returns the entities that cover a client, the most specific first. */
+function entitiesOf ({ user, clientId }: QuotaClient): QuotaEntity[] {
+  return [
+    { user, 'client-id': clientId },
+    { user, 'client-id': null },
+    { user },
+    { user: null, 'client-id': clientId },
+    { user: null, 'client-id': null },
+    { user: null },
+    { 'client-id': clientId },
+    { 'client-id': null }
+  ]
+}
+
+/** Returns a client's limits. Each name is resolved on its own, and a default applies to each client separately. */
+export function clientLimits (quotas: Quotas, client: QuotaClient): Map<QuotaName, Limit> {
+  const { user, clientId } = client
+  return limitsOf(quotas, entitiesOf(client), { user }, entity => ({
+    ...entity.user === undefined ? {} : { user },
+    ...entity['client-id'] === undefined ? {} : { 'client-id': clientId.slice(0, clientIdLengthMax) }
+  }))
+}
+
+export function addressLimits (quotas: Quotas, ip: string): Map<QuotaName, Limit> {
+  return limitsOf(quotas, [{ ip }, { ip: null }], { ip: null }, () => ({ ip }))
+}
+
+/** @param sharers  returns the clients that share the quota of an entity */
+function limitsOf (
+  quotas: Quotas,
+  entities: readonly QuotaEntity[],
+  fallback: QuotaEntity,
+  sharers: (entity: QuotaEntity) => QuotaEntity
+): Map<QuotaName, Limit> {
+  const limits = new Map<QuotaName, Limit>()
+  if (quotas.size === 0) return limits
+  for (const entity of entities) {
+    const values = Object.entries(quotas.get(entityKey(entity))?.values ?? {}) as Array<[QuotaName, number]>
+    for (const [name, value] of values) {
+      if (limits.has(name)) continue
+      const key = `${name} ${entityKey(sharers(entity))}`
+      limits.set(name, { name, value, key, fallbackKey: `${name} rest ${entityKey(fallback)}` })
+    }
+  }
+  return limits
+}
