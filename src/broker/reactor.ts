@@ -37,17 +37,13 @@ import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import { Gateway } from '../net/gateway/gateway.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
-import type { Guard } from '../net/kafka/routes.ts'
 import { readJoinRequest } from '../discovery/responses.ts'
 import { comeBack, type CameBack } from '../discovery/rejoin.ts'
 import { discoveredOf } from '../discovery/membership.ts'
 import { PeerLinks } from '../net/peers/peer-links.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
-import type { OpenedAudit } from './open-audit.ts'
-import type { OpenLogins } from './open-logins.ts'
 import { openJobs } from './open-jobs.ts'
-import type { openQuotas } from './open-quotas.ts'
 import { openListener } from './open-listener.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -56,6 +52,7 @@ import { openMetadata, type OpenedMetadata } from './metadata-opening.ts'
 import { partitionPlacer } from './partition-placer.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
 import { ReactorLogs } from './reactor-logs.ts'
+import type { ReactorSecurity } from './reactor-security.ts'
 import { nodePorts, type ReactorPorts } from './reactor-ports.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/cell.ts'
@@ -67,7 +64,7 @@ import { ReplicaFactory } from './replica-factory.ts'
 import { CleanerQueue } from './cleaner-queue.ts'
 import { SharedSlots } from '../runtime/shared-slots.ts'
 import { Scans } from './scans.ts'
-import { type Audit, noAudit } from '../security/audit.ts'
+import { noAudit } from '../security/audit.ts'
 
 /**
  * The bytes that one thread's connections may have in flight to one partition. The number of requests is limited to the
@@ -119,12 +116,9 @@ export function reactorProgram (
     open: async context => {
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
-      const audit = isOff ? undefined : (await import('./open-audit.ts')).openAudit(context, ports)
-      const guard = isOff ? undefined : (await import('../net/kafka/rights/rules.ts')).guard
-      const logins = isOff ? undefined : (await import('./open-logins.ts')).loginOpener(context, ports)
-      const tls = await ports.openTls?.(audit?.audit ?? noAudit)
-      const quotas = isOff ? undefined : (await import('./open-quotas.ts')).openQuotas
-      return new Reactor(context, ports, guard, audit, logins, tls, quotas).program()
+      const security = isOff ? undefined : (await import('./reactor-security.ts')).openSecurity(context, ports)
+      const tls = await ports.openTls?.(security?.audit ?? noAudit)
+      return new Reactor(context, ports, security, tls).program()
     }
   }
 }
@@ -138,12 +132,9 @@ class Reactor {
   readonly #metrics: MetricRow
   readonly #topicMetrics: TopicMetrics
   readonly #logger: Logger
-  readonly #guard: Guard | undefined
-  readonly #audit: Audit
-  readonly #openedAudit: OpenedAudit | undefined
-  readonly #openLogins: OpenLogins | undefined
+  /** Undefined if security is off. TLS is separate, because a broker may offer it even then. */
+  readonly #security: ReactorSecurity | undefined
   readonly #tls: ClientTls | undefined
-  readonly #openQuotas: typeof openQuotas | undefined
   readonly #leaders: LostLeaders
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
@@ -172,11 +163,8 @@ class Reactor {
   constructor (
     context: ThreadContext<ReactorInit>,
     ports: ReactorPorts,
-    guard: Guard | undefined,
-    audit: OpenedAudit | undefined,
-    logins: OpenLogins | undefined,
-    tls: ClientTls | undefined,
-    quotas: typeof openQuotas | undefined
+    security: ReactorSecurity | undefined,
+    tls: ClientTls | undefined
   ) {
     const { init, thread, threads } = context
     const { config } = init
@@ -190,12 +178,8 @@ class Reactor {
     const rows = metricRows(init.metrics)
     this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
     this.#logger = ports.log.logger
-    this.#guard = guard
-    this.#openedAudit = audit
-    this.#openLogins = logins
+    this.#security = security
     this.#tls = tls
-    this.#openQuotas = quotas
-    this.#audit = audit?.audit ?? noAudit
     this.#leaders = new LostLeaders(this.#logger)
     this.#reader = new SegmentReader({
       disk,
@@ -309,7 +293,7 @@ class Reactor {
         await this.#cleaners.close()
         this.#throttle?.close()
         await this.#reader.close()
-        await this.#openedAudit?.close()
+        await this.#security?.close()
         await this.#ports.log.close()
       }
     }
@@ -331,18 +315,16 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
-      policy: config.securityMode === 'off'
-        ? undefined
-        : { isEnforced: config.securityMode === 'on', superUsers: config.securitySuperUsers },
-      audit: this.#audit,
+      policy: this.#security?.policy,
+      audit: this.#security?.audit ?? noAudit,
       credits: new Credits({
         countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
         bytesMax: creditBytesMax
       })
     })
-    this.#openQuotas?.(gateway, threads, this.#ports.clock, this.#metrics)
-    this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
     const memoryBytes = Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads))
+    const secured = this.#security?.secure(gateway, this.#metrics, memoryBytes)
+    this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
     this.#kafka = new KafkaServer({
       broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },
@@ -358,8 +340,7 @@ class Reactor {
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {
       gateway,
-      guard: this.#guard,
-      logins: this.#openLogins?.(gateway, this.#metrics, memoryBytes),
+      ...secured,
       reader: this.#fetchReader(),
       http: this.#ports.http(this.#pages),
       metrics: this.#metrics,

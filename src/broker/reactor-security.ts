@@ -1,0 +1,45 @@
+/**
+ * The security services of one reactor thread: the audit log, rights, logins and quotas. A reactor loads this module
+ * only if security is not off, so that other brokers spend no memory on it.
+ */
+import type { MetricRow } from '../base/metrics/metrics.ts'
+import type { Gateway, GatewayOptions } from '../net/gateway/gateway.ts'
+import { Quotas } from '../net/gateway/quotas.ts'
+import type { KafkaLogins } from '../net/kafka/login/kafka-logins.ts'
+import { guard } from '../net/kafka/rights/rules.ts'
+import type { Guard } from '../net/kafka/routes.ts'
+import type { ThreadContext } from '../runtime/program.ts'
+import type { Audit } from '../security/audit.ts'
+import { networkId, type ReactorInit } from './actor-specs.ts'
+import { openAudit } from './open-audit.ts'
+import { loginOpener } from './open-logins.ts'
+import type { ReactorPorts } from './reactor-ports.ts'
+
+export interface ReactorSecurity {
+  readonly audit: Audit
+  readonly policy: GatewayOptions['policy']
+  /**
+   * Gives a new incarnation of the network actor its quotas and logins.
+   * @returns the parts that its Kafka server needs
+   */
+  secure(gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
+  /** Writes the rest of the audit log. */
+  close(): Promise<void>
+}
+
+/** @throws if the audit log cannot be created */
+export function openSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): ReactorSecurity {
+  const { securityMode, securitySuperUsers } = context.init.config
+  const { audit, close } = openAudit(context, ports)
+  const openLogins = loginOpener(context, ports)
+  const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
+  return {
+    audit,
+    policy: { isEnforced: securityMode === 'on', superUsers: securitySuperUsers },
+    secure: (gateway, metrics, requestMemoryBytes) => {
+      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, clock: ports.clock, metrics })
+      return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
+    },
+    close
+  }
+}
