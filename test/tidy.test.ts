@@ -143,7 +143,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:worker_threads': ['src/runtime/'],
   'node:child_process': [],
-  'node:http': ['src/net/http/http-server.ts', 'src/discovery/etcd-client.ts'],
+  'node:http': ['src/broker/token-keys-watch.ts', 'src/net/http/http-server.ts', 'src/discovery/etcd-client.ts'],
   'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
   'node:dgram': []
 }

@@ -32,7 +32,7 @@ import type { PeerCalls } from '../net/peers/peer-calls.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
-import { peerCalls, shareSecurityFiles, watchSecurityFiles } from './main-security.ts'
+import { peerCalls, shareSecurityFiles, watchSecurityFiles, watchTokenKeys } from './main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
@@ -145,7 +145,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new DisposableStack()
   const mainMetrics = new MetricRow(words, 0)
-  const securityFiles = watchSecurityFiles(config, { logger: log.logger, metrics: mainMetrics, signal: stopped.signal })
+  const watchParts = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
+  const securityFiles = watchSecurityFiles(config, watchParts).then(async files => {
+    await watchTokenKeys(config, files, words, watchParts)
+    return files
+  })
   const place = securityFiles.then(async files =>
     await findPlace(config, {
       calls: await peerCalls(config, files, mainMetrics, log.logger),

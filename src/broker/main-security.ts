@@ -1,7 +1,7 @@
 /** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import type { MetricRow } from '../base/metrics/metrics.ts'
+import { type MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
@@ -20,6 +20,20 @@ export async function watchSecurityFiles (config: BrokerConfig, parts: WatchPart
   return (await SecurityFilesWatch.start(config, parts)).files
 }
 
+/** Keeps the token issuer's keys in `files` current, if tokens are accepted. The start does not wait for the issuer. */
+export async function watchTokenKeys (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  words: SharedArrayBuffer,
+  parts: WatchParts
+): Promise<void> {
+  if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
+  const { TokenKeysWatch } = await import('./token-keys-watch.ts')
+  const rows = metricRows(words)
+  const unknownKeys = (): number => rows.reduce((sum, row) => sum + row.at(metrics.unknownTokenKeys), 0)
+  new TokenKeysWatch(config, { ...parts, files, unknownKeys }).run().catch(() => {})
+}
+
 /** Sends the threads every change of the files since `init` was made. */
 export function shareSecurityFiles (
   files: SecurityFiles,
@@ -35,13 +49,13 @@ export function shareSecurityFiles (
 export async function peerCalls (
   config: BrokerConfig,
   files: SecurityFiles,
-  metrics: MetricRow,
+  row: MetricRow,
   logger: Logger
 ): Promise<PeerCalls> {
   const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
   if (config.securityMode !== 'off') {
     const { secureLinks } = await import('./open-tls.ts')
-    secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics, logger, audit: noAudit })
+    secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
   }
   return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
 }

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { readResponse, writeRequest } from '../../src/protocol/frame.ts'
 import { Reader } from '../../src/protocol/reader.ts'
@@ -68,6 +69,14 @@ export class RawClient {
       : setTimeout(() => socket.destroy(new Error(`no connection to ${address} within ${withinMs} ms`)), withinMs)
     await once(socket, 'connect').finally(() => clearTimeout(late))
     socket.on('end', () => socket.end())
+    return new RawClient(socket)
+  }
+
+  /** As {@link connect}, with TLS. */
+  static async connectTls (address: string, options: ConnectionOptions): Promise<RawClient> {
+    const at = address.lastIndexOf(':')
+    const socket = connectTls({ host: address.slice(0, at), port: Number(address.slice(at + 1)), ...options })
+    await once(socket, 'secureConnect')
     return new RawClient(socket)
   }
 

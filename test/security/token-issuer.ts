@@ -69,7 +69,14 @@ export class TokenIssuer {
    */
   async token (subject: string, claims: JWTPayload = {}, { privateKey, jwk } = this.keys.at(-1)!): Promise<string> {
     const nowS = Math.floor(Date.now() / 1000)
-    return await new SignJWT({ iss: this.issuer, aud: this.audience, sub: subject, iat: nowS, exp: nowS + 3600, ...claims })
+    return await new SignJWT({
+      iss: this.issuer,
+      aud: this.audience,
+      sub: subject,
+      iat: nowS,
+      exp: nowS + 3600,
+      ...claims
+    })
       .setProtectedHeader({ alg: jwk.alg, kid: jwk.kid })
       .sign(privateKey)
   }

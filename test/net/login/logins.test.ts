@@ -41,16 +41,19 @@ class Kit {
     const slots = new SharedSlots(createSharedSlots(2), 0)
     const listeners = [plainListener, { ...plainListener, name: 'named', tokenName: 'name' }]
     this.users.isCurrent = isCurrent
-    this.logins = new Logins({ isEnforced, listeners, issuer: issuer.issuer, audience: issuer.audience }, {
-      users: this.users,
-      files: this.files,
-      metrics: this.metrics,
-      audit: { ...noAudit, login: (_client, { failure }) => this.failures.push(failure) },
-      clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
-      sleep: async ms => void this.sleeps.push(ms),
-      slots: { areAllTaken: false, take: () => ++this.checks > 0 && slots.take(), release: () => slots.release() }
-    })
-    this.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, ...SET(first) })
+    this.logins = new Logins(
+      { isEnforced, listeners, issuer: issuer.issuer, audience: issuer.audience },
+      {
+        users: this.users,
+        files: this.files,
+        metrics: this.metrics,
+        audit: { ...noAudit, login: (_client, { failure }) => this.failures.push(failure) },
+        clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
+        sleep: async ms => void this.sleeps.push(ms),
+        slots: { areAllTaken: false, take: () => ++this.checks > 0 && slots.take(), release: () => slots.release() }
+      }
+    )
+    this.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, verifier: first })
   }
 
   apply (record: object): void {
@@ -106,10 +109,10 @@ t.test('a password is confirmed once, until the credential changes', async t => 
   t.same([await kit.plain('alice', 'first'), await kit.plain('alice', 'first')], ['User:alice', 'User:alice'])
   t.equal(kit.checks, 1)
   t.same([await kit.plain('alice', 'second'), await kit.plain('bob', 'first')], ['rejected', 'rejected'])
-  kit.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, ...SET(second) })
+  kit.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, verifier: second })
   t.same([await kit.plain('alice', 'first'), await kit.plain('alice', 'second')], ['rejected', 'User:alice'])
   const mechanism = 'SCRAM-SHA-512'
-  kit.apply({ kind: 'credential-set', user: 'alice', mechanism, ...SET(await makeVerifier(mechanism, 'third')) })
+  kit.apply({ kind: 'credential-set', user: 'alice', mechanism, verifier: await makeVerifier(mechanism, 'third') })
   t.equal(await kit.plain('alice', 'third'), 'User:alice', 'either credential serves')
   t.equal(await kit.plain('admin', 'first'), 'User:admin')
   kit.files.update({ adminVerifiers: [formatVerifier(sha256, second)] })
@@ -140,7 +143,12 @@ t.test("a new password of the administrator closes its connections, and no other
 t.test('a starting broker admits only the administrator, and tells no other client that it is wrong', async t => {
   const kit = new Kit({ isCurrent: false })
   t.same([await kit.scram('admin', 'first'), await kit.plain('admin', 'wrong')], ['User:admin', 'rejected'])
-  const others = [kit.scram('alice', 'first'), kit.plain('alice', 'first'), kit.plain('new', 'x'), kit.scram('new', 'x')]
+  const others = [
+    kit.scram('alice', 'first'),
+    kit.plain('alice', 'first'),
+    kit.plain('new', 'x'),
+    kit.scram('new', 'x')
+  ]
   t.same(await Promise.all([...others, kit.token(issuer.token('a'))]), Array(5).fill('unavailable'))
   const alice = { user: 'alice', password: 'first' }
   t.equal(outcomeOf(await kit.logins.byPassword(origin, alice, { mayBeStale: true })), 'User:alice')
@@ -167,7 +175,9 @@ t.test('a token needs the issuer, the audience, an expiry and a subject', async 
   for (const claims of wrong) t.equal(await kit.token(issuer.token('a', claims)), 'rejected', JSON.stringify(claims))
   const named = async (name: unknown): Promise<string> => await kit.token(issuer.token('a', { name }), 'named')
   t.equal(await named('alice'), 'User:alice')
-  for (const name of ['admin', 'ANONYMOUS', 'CN=a', 'oauth:a', '*', 7, undefined]) t.equal(await named(name), 'rejected')
+  for (const name of ['admin', 'ANONYMOUS', 'CN=a', 'oauth:a', '*', 7, undefined]) {
+    t.equal(await named(name), 'rejected')
+  }
   const actAs = async (name: string): Promise<string> => {
     const message = bytesOf(`n,a=${name},\x01auth=Bearer ${await issuer.token('a')}\x01\x01`)
     return outcomeOf(await kit.logins.converse(origin, 'OAUTHBEARER')(message))
