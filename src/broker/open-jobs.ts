@@ -31,8 +31,8 @@ export function openJobs (
     total
   }: OpenJobsOptions
 ): JobsServer {
-  const { logins, rights, audit } = gateway
-  const security = init.config.securityMode === 'off' ? undefined : { logins: logins!, rights: rights!, audit }
+  const { logins, rights, audit, quotas } = gateway
+  const security = init.config.securityMode === 'off' ? undefined : { logins: logins!, rights: rights!, audit, quotas }
   const server = new JobsServer(
     {
       connectionsMax: init.config.maxConnections,

@@ -6,25 +6,31 @@ import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { insecureKinds } from '../../security/audit.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'
+import type { Quotas } from '../gateway/quotas.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 import type { Logins } from '../login/logins.ts'
 import { CommandRights, type CommandRightsParts } from './command-rights.ts'
 
 export interface JobsSecurity extends Omit<CommandRightsParts, 'port'> {
   readonly logins: Pick<Logins, 'identify' | 'isReady'>
+  readonly quotas?: Pick<Quotas, 'open'> | undefined
 }
 
 export interface Admission {
   readonly rights: CommandRights
+  readonly throttle: Throttle | undefined
   /** Why the connection must be closed, or undefined if it is served. */
   readonly rejection: string | undefined
   /** Call it when the connection closes. */
   closed(): void
 }
 
+/** @param resume  called when a throttle ends */
 export function admit (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,
-  parts: JobsSecurity & CommandRightsParts
+  parts: JobsSecurity & CommandRightsParts,
+  resume: () => void
 ): Admission {
   const { logins, audit } = parts
   const caller = logins.identify(connection, listener)
@@ -36,11 +42,16 @@ export function admit (
   } else if (!logins.isReady && caller.principal !== adminPrincipal) {
     rejection = 'the broker has not reached the controller since its start'
   }
+  const admitted = rejection ?? parts.quotas?.open(connection.remote, resume)
+  const throttle = typeof admitted === 'string' ? undefined : admitted
+  rejection = typeof admitted === 'string' ? admitted : throttle?.logIn(caller.principal)
   const ends = insecureKinds(caller, listener).map(kind => audit.insecure({ kind, ...caller }))
   return {
     rights: new CommandRights(caller, parts),
+    throttle,
     rejection,
     closed: () => {
+      throttle?.close()
       for (const end of ends) end()
     }
   }

@@ -91,11 +91,16 @@ export class JobsServer implements ProtocolServer, SessionHost {
   /** Starts a session on an accepted socket. */
   accept (handle: unknown, remote: string, listener: ListenerConfig): void {
     const admission = this.#security &&
-      admit({ remote, channel: channelOf(handle) }, listener, { ...this.#security, port: this.port })
+      admit(
+        { remote, channel: channelOf(handle) },
+        listener,
+        { ...this.#security, port: this.port },
+        () => session.dirty()
+      )
     const rejection = this.isDraining
       ? stopReason
       : admission?.rejection ?? rejectionOf(handle, this.#sessions.size, this.#options)
-    const session = new Session(this, admission, owner => new Connection({
+    const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
       remote,

@@ -86,7 +86,16 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
     this.checkLine(bytes, start, end)
-    return this.#ignoresInput || this.#client.takeLine(this.#line.reset(bytes, start, end))
+    if (this.#ignoresInput) return true
+    const throttle = this.#admission?.throttle
+    if (throttle?.select('') !== true) return this.#client.takeLine(this.#line.reset(bytes, start, end))
+    // The protocol cannot announce a throttle, so the command just waits.
+    if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
+    if (!throttle.admits()) return false
+    const startedMs = throttle.beginWork()
+    const isTaken = this.#client.takeLine(this.#line.reset(bytes, start, end))
+    throttle.endWork(startedMs)
+    return isTaken
   }
 
   /** A web page can make a browser send a POST to this port, and its body must not run as commands. */
@@ -101,6 +110,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
+    this.#admission?.throttle?.charge('producer_byte_rate', size)
     this.#client.takeBody(memory, size, isEnded)
   }
 
@@ -177,6 +187,9 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     if (this.#input.isBehind) this.#input.resume()
   }
 }
+
+/** No other command begins with "pu". */
+const isPut = (bytes: Uint8Array, start: number): boolean => bytes[start] === 112 && bytes[start + 1] === 117
 
 /** Matches the start of an HTTP request line, or of the `Host` header that every HTTP client sends. */
 const httpLine = /^(?:[A-Z]+ (?:\/|\S+ HTTP\/\d)|[Hh][Oo][Ss][Tt]:)/

@@ -111,10 +111,11 @@ export class Throttle {
   }
 
   /**
-   * Whether a quota's debt exceeds the longest throttle. Serving the request would then break the quota, as would a
-   * client that escapes each throttle by reconnecting. The connection is throttled instead, and nothing is charged.
+   * Throttles the connection before its request is served, if a quota's debt exceeds the longest throttle. Otherwise a
+   * low quota would not hold, and neither would one whose client escapes each throttle by reconnecting.
+   * @returns whether it has
    */
-  isExhausted (name: QuotaName): boolean {
+  holdIfExhausted (name: QuotaName): boolean {
     if (this.spend(name, 0) <= throttleMsMax) return false
     this.#throttle(name, recheckMs)
     return true

@@ -37,8 +37,8 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
 ): boolean {
   const throttle = exchange.session.throttle!
   const isProducing = producing.has(exchange.api)
-  if (isProducing && throttle.isExhausted('producer_byte_rate') && !throttle.admits()) return false
-  if (exchange.api === apis.fetch && throttle.isExhausted('consumer_byte_rate')) {
+  if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) return false
+  if (exchange.api === apis.fetch && throttle.holdIfExhausted('consumer_byte_rate')) {
     exchange.respond({ sessionId: 0, topics: [] } satisfies FetchResponse)
     return true
   }
