@@ -35,13 +35,22 @@ const everything: AclFilter = {
   operation: Operation.Any,
   permissionType: Permission.Any
 }
-const options: BrokerOptions = {
-  securitySuperUsers: ['User:root'],
-  listeners: ['root', 'alice'].map(name => ({ name, bind: '127.0.0.1:0', tls: 'off', principal: `User:${name}` }))
-}
+const listeners = ['root', 'alice'].map(name => ({
+  name,
+  bind: '127.0.0.1:0',
+  tls: 'off' as const,
+  principal: `User:${name}`
+}))
+const options: BrokerOptions = { securitySuperUsers: ['User:root'], listeners }
 const folder = await securityFolder(t)
 const dataDir = await temporaryFolder(t)
-const broker = await openSecuredBroker(t, folder, { ...options, dataDir, threads: 2, threadAddresses: true })
+const broker = await openSecuredBroker(t, folder, {
+  ...options,
+  dataDir,
+  threads: 2,
+  threadAddresses: true,
+  listeners: listeners.map(listener => ({ ...listener, thread_port: 0 }))
+})
 
 async function clientOf (t: Test, { listeners }: Broker, name: string, thread?: number): Promise<RawClient> {
   const { port, threadPorts } = listeners.find(listener => listener.name === name)!

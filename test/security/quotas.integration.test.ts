@@ -28,8 +28,8 @@ const broker = await openSecuredBroker(t, await securityFolder(t), {
   logFlush: 'os',
   securitySuperUsers: ['User:root', 'User:app', 'User:worker'],
   listeners: [
-    { name: 'root', principal: 'User:root', ...open },
-    { name: 'app', principal: 'User:app', ...open },
+    { name: 'root', principal: 'User:root', thread_port: 0, ...open },
+    { name: 'app', principal: 'User:app', thread_port: 0, ...open },
     { name: 'jobs', protocol: 'jobs', principal: 'User:worker', ...open }
   ]
 })
