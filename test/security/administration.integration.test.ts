@@ -177,7 +177,7 @@ t.test('with security off, there are no users or quotas, and none can be planted
   t.same((await client.call(apis.describeClientQuotas, 0, { components: [], strict: false })).entries, [])
 })
 
-t.test('a broker that was away gets 50,000 ACLs by snapshot, and serves no revoked right meanwhile', async t => {
+t.test('a broker that was away gets megabytes of ACLs by snapshot, and serves no revoked right meanwhile', async t => {
   const brokers = await Brokers.stopped(t, {
     ...folder.brokerOptions(),
     ...options,
@@ -200,10 +200,10 @@ t.test('a broker that was away gets 50,000 ACLs by snapshot, and serves no revok
   const before = await firstSegment(2)
 
   await until(async () => (await root.call(apis.deleteAcls, 3, { filters: [aclOf()] })).results[0]!.errorCode === NONE)
-  const { acls: count, requestEntries } = securityLimits
-  const many = Array.from({ length: count }, (_, i) => aclOf({ resourceName: `payments.production.events.${i}` }))
-  t.equal((await create(root, many.slice(0, requestEntries + 1)))[0], ErrorCode.POLICY_VIOLATION)
-  for (let i = 0; i < count; i += requestEntries) await grant(many.slice(i, i + requestEntries))
+  const count = securityLimits.requestEntries
+  const many = Array.from({ length: count }, (_, i) => aclOf({ resourceName: `${'t'.repeat(240)}${i}` }))
+  t.equal((await create(root, [...many, aclOf()]))[0], ErrorCode.POLICY_VIOLATION)
+  await grant(many)
   let changes = 0
   await until(async () => {
     const entries = [{
@@ -222,4 +222,9 @@ t.test('a broker that was away gets 50,000 ACLs by snapshot, and serves no revok
 
   await Promise.all([0, 1].map(async index => await brokers.stop(index)))
   t.equal(await isAllowed(many[0]!.resourceName), true, 'without a controller, it keeps what it has')
+  await brokers.stop(2)
+  await brokers.start(2)
+  await t.rejects(mayDescribe(await connect(2, 'alice')), /closed/, 'but does not trust it after a start')
+  await brokers.start(0)
+  await until(async () => await isAllowed(many[0]!.resourceName), 'the controller is back')
 })

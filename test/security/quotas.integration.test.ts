@@ -14,8 +14,10 @@ import { openSecuredBroker, securityFolder } from './kit.ts'
 t.setTimeout(600_000)
 
 const rate = 100_000
-const value = 'x'.repeat(4000)
-const batch = batchOf([value])
+/** The requests of a client together stay below 5 % of a window. Few large ones keep a slow machine at the rate. */
+const batch = batchOf(['x'.repeat(4000)])
+const value = 'x'.repeat(16_000)
+const largeBatch = batchOf([value])
 /** The time in which the first burst is paid off, and the time over which a rate is then measured. */
 const settleMs = 3000
 const windowMs = 6000
@@ -84,10 +86,11 @@ const producing = (client: RawClient, thread: number, records = batch): Step => 
   return { bytes: topics[0]!.partitions[0]!.errorCode === 0 ? records.length : NaN, throttleTimeMs }
 }
 
-const fetching = (client: RawClient, thread: number): Step => async () => {
+const fetching = (client: RawClient, thread: number, offset = 0): Step => async () => {
   const { topics, throttleTimeMs } = await fetchFrom(client, [{
     topic: 'data',
     partition: partitionOn[thread]!,
+    offset,
     bytes: 1
   }])
   return { bytes: topics[0]?.partitions[0]!.records!.length ?? 0, throttleTimeMs }
@@ -127,20 +130,25 @@ async function putting (t: Test): Promise<Step> {
     socket.write(`put 0 0 60 ${value.length}\r\n${value}\r\n`)
     const [response] = await once(socket, 'data')
     const bytes = String(response).startsWith('INSERTED') ? value.length : NaN
-    return { bytes, throttleTimeMs: performance.now() - sentMs > 10 ? 1 : 0 }
+    return { bytes, throttleTimeMs: performance.now() - sentMs > 50 ? 1 : 0 }
   }
 }
 
 t.test('byte rates hold within 10 %, with one connection and with many on both threads', async t => {
   await limit(t, { 'client-id': null }, { producer_byte_rate: rate, consumer_byte_rate: rate })
-  const clients = async (clientId: string, count: number, stepOf: typeof fetching): Promise<Step[]> =>
+  const clients = async (
+    clientId: string,
+    count: number,
+    stepOf: (client: RawClient, thread: number) => Step
+  ): Promise<Step[]> =>
     await Promise.all(
       Array.from({ length: count }, async (_, i) => stepOf(await clientOf(t, 'app', i % 2, clientId), i % 2))
     )
+  const { baseOffset: largeOffset } = await append(roots[0]!, 'data', partitionOn[0]!, largeBatch)
   const loads = {
-    'one producer': await clients('one', 1, producing),
+    'one producer': await clients('one', 1, (client, thread) => producing(client, thread, largeBatch)),
     'eight producers': await clients('many', 8, producing),
-    'one consumer': await clients('one', 1, fetching),
+    'one consumer': await clients('one', 1, (client, thread) => fetching(client, thread, largeOffset)),
     'eight consumers': await clients('many', 8, fetching),
     'a beanstalkd client': [await putting(t)]
   }

@@ -66,6 +66,37 @@ export const requests: readonly GoldenRequest[] = [
       00`)
   },
   {
+    api: apis.alterClientQuotas,
+    version: 0,
+    correlationId: 1,
+    clientId: '',
+    message: {
+      entries: [{ entity: [{ entityType: 'ip', entityName: null }], ops: [{ key: 'k', value: 1.5, remove: false }] }],
+      validateOnly: true
+    },
+    frame: frame(`
+      0031 0000 00000001 0000
+      00000001 00000001 0002 6970 ffff      | one entry, for the default address
+      00000001 0001 6b 3ff8000000000000 00  | the value is a big-endian double
+      01`)
+  },
+  {
+    api: apis.alterUserScramCredentials,
+    version: 0,
+    correlationId: 1,
+    clientId: '',
+    message: {
+      deletions: [{ name: 'a', mechanism: 2 }],
+      upsertions: [{ name: 'b', mechanism: 1, iterations: 4096, salt: Uint8Array.of(1), saltedPassword: records }],
+      disconnect: true
+    },
+    frame: frame(`
+      0033 0000 00000001 0000 00
+      02 02 61 02 00
+      02 02 62 01 00001000 02 01 05 deadbeef 00
+      01 904e 01 01        | tag 10000: disconnect`)
+  },
+  {
     api: apis.metadata,
     version: 0,
     correlationId: 2,
@@ -881,6 +912,36 @@ export const responses: readonly GoldenResponse[] = [
       02
       01 08 0000000000000005
       02 08 02 02 66 0002 0001 00`)
+  },
+  {
+    api: apis.describeClientQuotas,
+    version: 1,
+    correlationId: 1,
+    message: {
+      errorCode: 0,
+      entries: [{ entity: [{ entityType: 'user', entityName: 'a' }], values: [{ key: 'k', value: 1024 }] }]
+    },
+    frame: frame(`
+      00000001 00
+      00000000 0000 00                | throttle time, no error, no message
+      02 02 05 75736572 02 61 00      | one entry, for the user a
+      02 02 6b 4090000000000000 00 00
+      00`)
+  },
+  {
+    api: apis.describeUserScramCredentials,
+    version: 0,
+    correlationId: 1,
+    message: {
+      errorCode: 0,
+      results: [{ user: 'a', errorCode: 0, credentialInfos: [{ mechanism: 2, iterations: 4096 }] }]
+    },
+    frame: frame(`
+      00000001 00
+      00000000 0000 00
+      02 02 61 0000 00
+      02 02 00001000 00 00 | SCRAM-SHA-512
+      00`)
   },
   {
     api: apis.metadata,
