@@ -1,7 +1,7 @@
 /**
- * One thread's token buckets for client quotas. Every thread refills its bucket at the full rate, and subtracts both its
- * own spending and what the other threads report. Dividing the rate among the threads would starve a client with one
- * connection. What the threads overspend between two reports becomes debt, so the rate holds over time.
+ * One thread's token buckets for client quotas. Every thread refills its bucket at the full rate, and subtracts both
+ * its own spending and what the other threads report. Dividing the rate among the threads would starve a client with
+ * one connection. What the threads overspend between two reports becomes debt, so the rate holds over time.
  */
 import type { QuotaName } from './quota.ts'
 import type { Limit } from './quota-limits.ts'

@@ -1,4 +1,4 @@
-/** Finds the quota that applies to a client, with Kafka's precedence, and the clients that it shares that quota with. */
+/** Finds the quota that applies to a client, with Kafka's precedence, and the clients that share it. */
 import { entityKey, type Quota, type QuotaEntity, type QuotaName } from './quota.ts'
 
 export interface Limit {

@@ -1,4 +1,4 @@
-/** Enforces client quotas on one thread, and exchanges its spending with the other threads, so that they hold per broker. */
+/** Enforces client quotas on one thread. The threads exchange their spending, so that a quota holds per broker. */
 import type { Clock } from '../../base/clock.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
