@@ -1,15 +1,17 @@
 /**
- * Reads the log start offset and the high watermark of many partitions from their leaders. Local leaders get actor
- * messages, and other brokers get ListOffsets requests on their client port.
+ * Reads the log start offset and the high watermark of many partitions from their leaders. They get actor messages,
+ * over the links if they are on other brokers. Below the feature level for that, other brokers get ListOffsets requests
+ * on their client port.
  */
 import { setImmediate } from 'node:timers/promises'
-import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
+import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import { Connection } from '../../client/cluster/connection.ts'
-import { ConnectionError } from '../../client/errors/connection-error.ts'
+import { securityLevel } from '../../base/versions.ts'
 import type { Gateway } from '../gateway/gateway.ts'
+import { addressTo, leaderOf } from '../gateway/partition-leaders.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
+import type { Undeliverable } from '../../runtime/actor.ts'
 
 export interface PartitionRange {
   readonly start: number
@@ -24,7 +26,8 @@ const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.par
 
 /** Offsets by partition. A partition is missing if its leader returned no offset. */
 type Offsets = Map<PartitionImage, number>
-type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets>
+/** Resolves to undefined if the broker is silent, so that further queries would only add to the wait. */
+type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets | undefined>
 
 /** The most partitions in one query to a broker. The limit lets its threads serve clients between queries. */
 const chunk = 250
@@ -45,6 +48,7 @@ export async function partitionRanges (
         readOffsets(some, offsetQuery.earliest),
         readOffsets(some, offsetQuery.latest)
       ])
+      if (starts === undefined || ends === undefined) return
       for (const [image, start] of starts) {
         const end = ends.get(image)
         if (end !== undefined) ranges.set(image, { start, end })
@@ -54,38 +58,44 @@ export async function partitionRanges (
   }
   await Promise.all([...Map.groupBy(wanted, partition => imageOf(partition).leader)].map(async ([leader, led]) => {
     const broker = metadata.broker(leader)
-    if (leader === metadata.cluster.self) {
-      await read(led, async (partitions, timestamp) => await readLocal(gateway, partitions, timestamp))
-    } else if (broker?.fenced === false) await readRemote(broker, async readOffsets => await read(led, readOffsets))
+    const isLocal = leader === metadata.cluster.self
+    if (!isLocal && broker?.fenced !== false) return
+    if (isLocal || metadata.cluster.featureLevel >= securityLevel) {
+      await read(led, async (partitions, timestamp) => await askLeaders(gateway, partitions, timestamp))
+    } else await readAsClient(broker!, async readOffsets => await read(led, readOffsets))
   }))
   return ranges
 }
 
-async function readLocal (
+async function askLeaders (
   gateway: Gateway,
   partitions: readonly WantedPartition[],
   timestamp: number
-): Promise<Offsets> {
+): Promise<Offsets | undefined> {
   const offsets: Offsets = new Map()
-  const present = partitions.map(imageOf).filter(({ actor }) => actor !== noActor)
-  await Promise.all(present.map(async image => {
-    const reply = await gateway.callAsync(
-      image.actor,
-      { kind: 'list-offset', timestamp, leaderEpoch: -1 },
-      silenceMsMax
-    )
+  const query = { kind: 'list-offset', timestamp, leaderEpoch: -1 } as const
+  const expired = await Promise.all(partitions.map(async partition => {
+    const leader = leaderOf(gateway.metadata, partition.topic, partition.index)
+    if (leader === undefined) return false
+    const { target, request } = addressTo(leader, gateway.links, query, silenceMsMax)
     // The reply is 'undeliverable' if the partition has moved.
-    const { errorCode, offset } = reply as Partial<ListedOffset>
-    if (errorCode === ErrorCode.NONE) offsets.set(image, offset!)
+    const reply = await gateway.callAsync(target, request, silenceMsMax)
+    const { errorCode, offset, reason } = reply as Partial<Omit<ListedOffset, 'kind'> & Omit<Undeliverable, 'kind'>>
+    if (errorCode === ErrorCode.NONE) offsets.set(imageOf(partition), offset!)
+    return reason === 'expired'
   }))
-  return offsets
+  return expired.every(Boolean) ? undefined : offsets
 }
 
 /** Runs `read` with a connection to the broker. A connection error ends the read without throwing. */
-async function readRemote (
+async function readAsClient (
   { nodeId, host, port }: BrokerImage,
   read: (readOffsets: ReadOffsets) => Promise<void>
 ): Promise<void> {
+  const [{ Connection }, { ConnectionError }] = await Promise.all([
+    import('../../client/cluster/connection.ts'),
+    import('../../client/errors/connection-error.ts')
+  ])
   const connection = new Connection({ host, port }, { silenceMs: silenceMsMax, node: nodeId })
   try {
     await read(async (partitions, timestamp) => {
