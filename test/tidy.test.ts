@@ -38,7 +38,7 @@ const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.t
 const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
 
 /**
- * The metrics page reads the offsets of other brokers' partitions as a client does. No other file of src/net uses the
+ * The metrics page reads the offsets of older brokers' partitions as a client does. No other file of src/net uses the
  * client.
  */
 const remoteOffsets = {
@@ -113,6 +113,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/'
   ],
   'node:fs/promises': [
+    'src/discovery/etcd-access.ts',
     'src/broker/read-security-files.ts',
     'src/disk/disk.ts',
     'src/disk/private-folder.ts',

@@ -5,6 +5,7 @@
 import type { HostPort, PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
+import type { EtcdAccess } from './etcd-access.ts'
 import type { DiscoveryMetrics } from './etcd-registration.ts'
 import { clusterRecordOf, type Membership } from './membership.ts'
 
@@ -16,10 +17,12 @@ export interface Discovery {
 }
 
 export interface DiscoveryOptions {
-  readonly config: Pick<
-    BrokerConfig,
-    'nodeId' | 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'
-  >
+  readonly config:
+    Pick<
+      BrokerConfig,
+      'nodeId' | 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'
+    > &
+    EtcdAccess
   readonly membership: Membership
   readonly directoryId: string
   /** The address at which other brokers reach this one. */
@@ -40,7 +43,10 @@ export async function openDiscovery (options: DiscoveryOptions): Promise<Discove
     import('./etcd-registration.ts')
   ])
   const registration = new EtcdRegistration({
-    cluster: new EtcdCluster(new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs), config.clusterName),
+    cluster: new EtcdCluster(
+      new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
+      config.clusterName
+    ),
     self: { clusterId, nodeName: config.nodeId, directoryId: options.directoryId, nodeId, member, ...options.address },
     founder: clusterRecordOf({ clusterId, founders }),
     logger: options.logger,

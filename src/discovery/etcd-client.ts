@@ -5,9 +5,13 @@
  *
  * All endpoints belong to one etcd cluster. A call goes to the endpoint that responded last, and moves to the next if
  * that one is unreachable or has no quorum. A failed call may still have taken effect, so every call is safe to retry.
+ *
+ * With a user, calls carry a token, which is requested for the first call and again whenever etcd rejects it.
  */
 import http from 'node:http'
-import { parseAddress, type HostPort } from '../base/address.ts'
+import { parseAddress } from '../base/address.ts'
+import { Secret } from '../base/secret.ts'
+import { type EtcdAccess, passwordOf, tlsOptionsOf } from './etcd-access.ts'
 
 const responseBytesMax = 4 * 1024 * 1024
 /** The limit on listed keys, which exceeds the size of any cluster. */
@@ -42,20 +46,38 @@ export class EtcdError extends Error {
   }
 }
 
+const invalidArgument = 3
 const notFound = 5
+const permissionDenied = 7
+const unauthenticated = 16
 /** The status codes that every endpoint would return alike, so that trying the next one is pointless. */
 const definite: ReadonlySet<number> = new Set([notFound])
+
+/** An expired token is unauthenticated. One from before a change of users or roles gets one of the other codes. */
+const tokenRejections: ReadonlySet<number> = new Set([unauthenticated, invalidArgument, permissionDenied])
+
+const remedies: ReadonlyArray<[pattern: RegExp, remedy: string]> = [
+  [/user name is empty|invalid user ID or password/, 'check discovery.etcd.user and discovery.etcd.password_file'],
+  [/permission denied/, "give the user's role readwrite on the keys with the prefix /ringmq/"],
+  [/CommonName of client/, 'use a client certificate without a common name'],
+  [/self.signed|unable to (get|verify)/, 'set discovery.etcd.ca_file to the CA of etcd'],
+  [/alert (bad certificate|certificate required|unknown ca)/, 'check discovery.etcd.cert_file and key_file']
+]
 
 type Json = Readonly<Record<string, unknown>>
 
 export class EtcdClient implements EtcdPort {
   readonly #endpoints: readonly string[]
   readonly #timeoutMs: number
+  readonly #access: EtcdAccess
+  /** The token for each endpoint. A simple token is not valid on a member that has restarted. */
+  readonly #tokens = new Map<string, Secret>()
   readonly #closing = new AbortController()
   #next = 0
 
   /** @param timeoutMs  the timeout for each endpoint that is tried */
-  constructor (endpoints: readonly string[], timeoutMs: number) {
+  constructor (endpoints: readonly string[], timeoutMs: number, access: EtcdAccess = {}) {
+    this.#access = access
     this.#endpoints = endpoints
     this.#timeoutMs = timeoutMs
   }
@@ -119,15 +141,7 @@ export class EtcdClient implements EtcdPort {
       const index = (first + tried) % this.#endpoints.length
       const endpoint = this.#endpoints[index]!
       try {
-        const response = readResponse(
-          await post(
-            parseAddress(endpoint)!,
-            `/v3/${path}`,
-            JSON.stringify(body),
-            this.#timeoutMs,
-            this.#closing.signal
-          )
-        )
+        const response = await this.#postAsUser(endpoint, path, body)
         this.#next = index
         return response
       } catch (error) {
@@ -138,6 +152,59 @@ export class EtcdClient implements EtcdPort {
     }
     throw new EtcdError(failures.join('; '), 0)
   }
+
+  async #postAsUser (endpoint: string, path: string, body: Json): Promise<Json> {
+    const token = this.#tokens.get(endpoint)
+    if (token !== undefined) {
+      try {
+        return await this.#post(endpoint, path, body, token)
+      } catch (error) {
+        if (!(error instanceof EtcdError && tokenRejections.has(error.code))) throw error
+        this.#tokens.delete(endpoint)
+      }
+    }
+    return await this.#post(endpoint, path, body, await this.#logIn(endpoint))
+  }
+
+  /** Returns undefined without a user, or while etcd needs none, so that brokers can get their password first. */
+  async #logIn (endpoint: string): Promise<Secret | undefined> {
+    const { etcdUser: name = '' } = this.#access
+    if (name === '') return undefined
+    try {
+      const password = (await passwordOf(this.#access)).reveal()
+      const { token } = await this.#post(endpoint, 'auth/authenticate', { name, password })
+      if (typeof token !== 'string') throw new EtcdError('etcd issued no token', 0)
+      this.#tokens.set(endpoint, new Secret(token))
+      return this.#tokens.get(endpoint)
+    } catch (error) {
+      if (error instanceof EtcdError && error.message.includes('authentication is not enabled')) return undefined
+      throw error
+    }
+  }
+
+  async #post (endpoint: string, path: string, body: Json, token?: Secret): Promise<Json> {
+    const address = endpoint.replace(/^https:\/\//, '')
+    const text = JSON.stringify(body)
+    const options: http.RequestOptions = {
+      ...parseAddress(address)!,
+      ...address === endpoint ? {} : await tlsOptionsOf(this.#access),
+      path: `/v3/${path}`,
+      headers: {
+        'content-type': 'application/json',
+        'content-length': Buffer.byteLength(text),
+        ...token && { authorization: token.reveal() }
+      }
+    }
+    const { request } = address === endpoint ? http : await import('node:https')
+    return readResponse(
+      await post(
+        signal => request({ ...options, method: 'POST', agent: false, signal }),
+        text,
+        this.#timeoutMs,
+        this.#closing.signal
+      )
+    )
+  }
 }
 
 interface HttpResponse {
@@ -147,23 +214,14 @@ interface HttpResponse {
 
 /** Sends a POST on a new connection. Calls are seconds apart, so connections are not reused. */
 function post (
-  to: HostPort,
-  path: string,
+  open: (signal: AbortSignal) => http.ClientRequest,
   body: string,
   timeoutMs: number,
   closing: AbortSignal
 ): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const late = AbortSignal.timeout(timeoutMs)
-    const signal = AbortSignal.any([late, closing])
-    const request = http.request({
-      ...to,
-      path,
-      method: 'POST',
-      agent: false,
-      signal,
-      headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
-    })
+    const request = open(AbortSignal.any([late, closing]))
     const fail = (error: Error): void => {
       if (late.aborted) reject(new Error(`no response within ${timeoutMs} ms`))
       else reject(error)
@@ -194,6 +252,8 @@ function readResponse ({ status, text }: HttpResponse): Json {
   try {
     response = object(JSON.parse(text))
   } catch {
+    // The gateway sends this one rejection as plain text.
+    if (text.startsWith('CommonName of client')) throw new Error('the CommonName of client certificates is rejected')
     throw new Error(`not etcd 3.4 or newer: HTTP ${status}`)
   }
   if (status === 200 && response.error === undefined) return response
@@ -209,7 +269,9 @@ function readResponse ({ status, text }: HttpResponse): Json {
 
 function reasonOf (error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
-  return code === 'ECONNREFUSED' ? 'connection refused' : message
+  if (code === 'ECONNREFUSED') return 'connection refused'
+  const remedy = remedies.find(([pattern]) => pattern.test(message))?.[1]
+  return remedy === undefined ? message : `${message.trim()} (${remedy})`
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')

@@ -19,6 +19,7 @@ import type { Logger } from '../base/logging/logger.ts'
 import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { readDiscovered } from './responses.ts'
+import type { EtcdAccess } from './etcd-access.ts'
 import type { EtcdCluster } from './etcd-cluster.ts'
 import {
   aloneIn,
@@ -41,17 +42,19 @@ import { type Sleep, Waiting, within } from './waiting.ts'
  */
 const checkIntervalMsMax = 1000
 
-export type MembershipConfig = Pick<
-  BrokerConfig,
-  'nodeId' |
-  'raftAddr' |
-  'advertisedRaftAddr' |
-  'rack' |
-  'clusterName' |
-  'discoveryType' |
-  'discoveryEndpoints' |
-  'discoveryTimeoutMs'
->
+export type MembershipConfig =
+  Pick<
+    BrokerConfig,
+    'nodeId' |
+    'raftAddr' |
+    'advertisedRaftAddr' |
+    'rack' |
+    'clusterName' |
+    'discoveryType' |
+    'discoveryEndpoints' |
+    'discoveryTimeoutMs'
+  > &
+  EtcdAccess
 
 export interface FindOptions {
   readonly config: MembershipConfig
@@ -189,7 +192,10 @@ async function byEtcd (options: FindOptions, newcomer: Newcomer): Promise<Joined
 async function openEtcd ({ config, etcd }: Pick<FindOptions, 'config' | 'etcd'>): Promise<EtcdCluster> {
   if (etcd !== undefined) return etcd
   const [{ EtcdCluster }, { EtcdClient }] = await Promise.all([import('./etcd-cluster.ts'), import('./etcd-client.ts')])
-  return new EtcdCluster(new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs), config.clusterName)
+  return new EtcdCluster(
+    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
+    config.clusterName
+  )
 }
 
 /**

@@ -6,13 +6,16 @@
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
+import type { EtcdAccess } from './etcd-access.ts'
 import { readDiscovered, readJoinResponse } from './responses.ts'
 import type { Membership } from './membership.ts'
 import { endpointsOf } from './newcomer.ts'
 import type { JoinResponse, JoinRequest, PeerCalls } from './peer-calls.ts'
 
 export interface ComeBackOptions {
-  readonly config: Pick<BrokerConfig, 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'>
+  readonly config:
+    Pick<BrokerConfig, 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'> &
+    EtcdAccess
   readonly membership: Pick<Membership, 'clusterId' | 'member'>
   readonly request: JoinRequest
   readonly calls: PeerCalls
@@ -74,7 +77,7 @@ async function addressesToAsk (options: ComeBackOptions, peers: readonly PeerAdd
 async function inEtcd ({ config, membership }: ComeBackOptions): Promise<HostPort[]> {
   const [{ EtcdCluster }, { EtcdClient }] = await Promise.all([import('./etcd-cluster.ts'), import('./etcd-client.ts')])
   const cluster = new EtcdCluster(
-    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs),
+    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs, config),
     config.clusterName
   )
   try {

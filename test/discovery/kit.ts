@@ -39,11 +39,18 @@ export function brokerRecord (member: number, clusterId = 'cluster-1'): BrokerRe
 export class EtcdServer {
   readonly endpoint: string
   readonly #arguments: readonly string[]
+  readonly #healthUrl: string
   #child: ChildProcess | undefined
 
-  private constructor (folder: string, port: number, peerPort: number) {
+  private constructor (
+    folder: string,
+    [port, peerPort, healthPort]: readonly number[],
+    tlsArguments: readonly string[]
+  ) {
+    const isTls = tlsArguments.length > 0
+    this.#healthUrl = `http://127.0.0.1:${isTls ? healthPort : port}`
     this.endpoint = `127.0.0.1:${port}`
-    const [client, peer] = [`http://${this.endpoint}`, `http://127.0.0.1:${peerPort}`]
+    const [client, peer] = [`${isTls ? 'https' : 'http'}://${this.endpoint}`, `http://127.0.0.1:${peerPort}`]
     this.#arguments = [
       '--data-dir',
       folder,
@@ -56,13 +63,15 @@ export class EtcdServer {
       '--initial-advertise-peer-urls',
       peer,
       '--initial-cluster',
-      `default=${peer}`
+      `default=${peer}`,
+      ...isTls ? [...tlsArguments, '--listen-metrics-urls', this.#healthUrl] : []
     ]
   }
 
-  static async start (t: Test): Promise<EtcdServer> {
+  /** @param tlsArguments  etcd's flags for serving clients over TLS, if it is to do so */
+  static async start (t: Test, tlsArguments: readonly string[] = []): Promise<EtcdServer> {
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-etcd-'))
-    const etcd = new EtcdServer(folder, await freePort(), await freePort())
+    const etcd = new EtcdServer(folder, [await freePort(), await freePort(), await freePort()], tlsArguments)
     t.teardown(async () => {
       await etcd.kill()
       await rm(folder, { recursive: true, force: true })
@@ -76,7 +85,7 @@ export class EtcdServer {
     this.#child = child
     await until(async () => {
       if (child.exitCode !== null) throw new Error(`etcd ended with ${child.exitCode}`)
-      return await fetch(`http://${this.endpoint}/health`).then(
+      return await fetch(`${this.#healthUrl}/health`).then(
         async response => (await response.text()).includes('true'),
         () => false
       )

@@ -1,0 +1,39 @@
+/**
+ * Reads the certificates and the password for etcd. They are read for each use, which is seconds apart, so replacing
+ * a file needs no restart.
+ */
+import { readFile } from 'node:fs/promises'
+import type { BrokerConfig } from '../base/config/config.ts'
+import { securitySettings } from '../base/config/security-settings.ts'
+import { Secret } from '../base/secret.ts'
+
+type FileSetting = 'etcdCaFile' | 'etcdCertFile' | 'etcdKeyFile' | 'etcdPasswordFile'
+/** An absent setting is the same as an empty one. */
+export type EtcdAccess = Partial<Pick<BrokerConfig, FileSetting | 'etcdUser'>>
+
+/** Returns the options for an `https://` endpoint. Node verifies its certificate, whatever the environment says. */
+export async function tlsOptionsOf (access: EtcdAccess) {
+  const [ca, cert, key] = await Promise.all(
+    (['etcdCaFile', 'etcdCertFile', 'etcdKeyFile'] as const).map(async setting => await read(access, setting))
+  )
+  return { ca, cert, key, rejectUnauthorized: true }
+}
+
+/** Returns the password without the line break that an editor appends. */
+export async function passwordOf (access: EtcdAccess): Promise<Secret> {
+  return new Secret((await read(access, 'etcdPasswordFile'))!.replace(/\r?\n$/, ''))
+}
+
+async function read (access: EtcdAccess, setting: FileSetting): Promise<string | undefined> {
+  const { [setting]: path = '' } = access
+  if (path === '') return undefined
+  const { key } = securitySettings[setting]
+  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+    throw new Error(`${key} ${path} cannot be read (${code})`)
+  })
+  // The decoder drops a byte order mark.
+  const text = new TextDecoder().decode(bytes)
+  // Node would take an empty CA for none, and trust the public authorities.
+  if (text.trim() === '') throw new Error(`${key} ${path} is empty`)
+  return text
+}
