@@ -15,6 +15,7 @@ import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import { hostOf } from '../../security/caller.ts'
 import { type Channel, PreparedHandle, type ReadInto, tcpSocket } from '../client-socket.ts'
+import { ByAddress } from '../login/by-address.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { TlsSocket } from '../tls-socket.ts'
 import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
@@ -54,9 +55,9 @@ export class Acceptor {
   readonly #parts: AcceptorParts
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
-  /** The connections of each address. In both orders, the one that has gone longest without progress comes first. */
-  readonly #byHost = new Map<string, Set<Arrival>>()
-  #count = 0
+  readonly #arrivals = new Set<Arrival>()
+  /** The same connections. The one that has gone longest without progress counts as the oldest. */
+  readonly #byAddress = new ByAddress<Arrival>()
 
   constructor (parts: AcceptorParts, limits = acceptorLimits) {
     this.#parts = parts
@@ -67,7 +68,7 @@ export class Acceptor {
 
   /** The number of connections that have not been handed on or closed yet. */
   get count (): number {
-    return this.#count
+    return this.#arrivals.size
   }
 
   /** Takes a raw handle, from which nothing has been read. */
@@ -75,37 +76,35 @@ export class Acceptor {
     const { connectionsMax, openMsMax } = this.#limits
     const { fd } = handle as { readonly fd?: number }
     const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
-    if (this.#count >= (shortage === undefined ? connectionsMax : scarceConnectionsMax)) {
-      this.#victim().giveUp(shortage ?? `${connectionsMax} new connections wait on this thread, most from this address`)
+    if (this.count >= (shortage === undefined ? connectionsMax : scarceConnectionsMax)) {
+      this.#byAddress.takeCrowded()!.giveUp(
+        shortage ?? `${connectionsMax} new connections wait on this thread, most from this address`
+      )
     }
     const arrival = new Arrival(this, { handle, fd, remote, port, accept })
     arrival.cancelTimer = this.#parts.scheduler.later(
       openMsMax,
       () => arrival.giveUp(`no TLS handshake was completed within ${openMsMax} ms`)
     )
-    this.#count++
+    this.#arrivals.add(arrival)
     this.progressed(arrival)
   }
 
   /** Closes the connections that have not been handed on. */
   close (): void {
-    for (const same of this.#byHost.values()) for (const arrival of same) arrival.close()
+    for (const arrival of this.#arrivals) arrival.close()
   }
 
   /** Makes a connection the last to be evicted. Otherwise a crowd of clients would keep all of them from finishing. */
   progressed (arrival: Arrival): void {
-    const same = this.#byHost.get(arrival.host) ?? new Set()
-    same.delete(arrival)
-    this.#byHost.delete(arrival.host)
-    this.#byHost.set(arrival.host, same.add(arrival))
+    this.#byAddress.delete(arrival.host, arrival)
+    this.#byAddress.add(arrival.host, arrival)
   }
 
   /** @returns false if the connection has left before */
   leave (arrival: Arrival): boolean {
-    const same = this.#byHost.get(arrival.host)
-    if (same?.delete(arrival) !== true) return false
-    if (same.size === 0) this.#byHost.delete(arrival.host)
-    this.#count--
+    if (!this.#arrivals.delete(arrival)) return false
+    this.#byAddress.delete(arrival.host, arrival)
     this.queue.remove(arrival)
     arrival.cancelTimer()
     return true
@@ -118,11 +117,6 @@ export class Acceptor {
   rejected (remote: string, reason: string): void {
     this.#parts.metrics.add(metrics.tlsRejections)
     this.#warnings.warn(reason, this.#parts.scheduler.clock.monotonicMs(), { remote }, `connection closed: ${reason}`)
-  }
-
-  #victim (): Arrival {
-    const most = this.#byHost.values().reduce((most, same) => same.size > most.size ? same : most)
-    return most.values().next().value!
   }
 }
 

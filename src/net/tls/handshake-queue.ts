@@ -7,6 +7,7 @@
  * wait, the one that has read longest is suspended, and queues for another turn.
  */
 import type { Scheduler } from '../../runtime/scheduler.ts'
+import { ByAddress } from '../login/by-address.ts'
 
 const timeShare = 1 / 4
 /** The work that may be done without a rest, after an idle period. */
@@ -29,8 +30,7 @@ export interface Handshake {
 
 export class HandshakeQueue {
   readonly #scheduler: Scheduler
-  /** The address that is served next comes first. */
-  readonly #waiting = new Map<string, Set<Handshake>>()
+  readonly #waiting = new ByAddress<Handshake>()
   /** The time of each reading handshake's last turn, oldest first. */
   readonly #reading = new Map<Handshake, number>()
   readonly #begun = new WeakSet<Handshake>()
@@ -43,8 +43,7 @@ export class HandshakeQueue {
 
   /** Queues a handshake that is not reading. Its turn comes after this call has returned. */
   add (handshake: Handshake): void {
-    const { host } = handshake
-    this.#waiting.set(host, (this.#waiting.get(host) ?? new Set()).add(handshake))
+    this.#waiting.add(handshake.host, handshake)
     if (this.#isServing) return
     this.#isServing = true
     this.#scheduler.afterTurn(this.#serve)
@@ -53,12 +52,11 @@ export class HandshakeQueue {
   /** Forgets a handshake that has ended. */
   remove (handshake: Handshake): void {
     this.#reading.delete(handshake)
-    const same = this.#waiting.get(handshake.host)
-    if (same?.delete(handshake) === true && same.size === 0) this.#waiting.delete(handshake.host)
+    this.#waiting.delete(handshake.host, handshake)
   }
 
   readonly #serve = (): void => {
-    this.#isServing = this.#waiting.size > 0
+    this.#isServing = this.#waiting.count > 0
     if (!this.#isServing) return
     const { clock } = this.#scheduler
     const now = clock.monotonicMs()
@@ -68,7 +66,7 @@ export class HandshakeQueue {
       this.#scheduler.later(waitMs, this.#serve)
       return
     }
-    const next = this.#takeNext()
+    const next = this.#waiting.takeNext()!
     if (longest !== undefined) {
       this.#reading.delete(longest)
       longest.pause()
@@ -84,14 +82,5 @@ export class HandshakeQueue {
       this.#restUntil = Math.max(this.#restUntil, now - burstMs / timeShare) + costMs / timeShare
       this.#serve()
     })
-  }
-
-  #takeNext (): Handshake {
-    const [host, same] = this.#waiting.entries().next().value!
-    const next = same.values().next().value!
-    same.delete(next)
-    this.#waiting.delete(host)
-    if (same.size > 0) this.#waiting.set(host, same)
-    return next
   }
 }

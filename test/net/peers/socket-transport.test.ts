@@ -1,43 +1,22 @@
+import { hkdfSync } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
+import tls from 'node:tls'
 import t, { type Test } from 'tap'
-import { lengthBytes } from '../../../src/net/peers/frames.ts'
-import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
-import type { CloseReason, FrameConnection, FrameHandler } from '../../../src/net/peers/transport.ts'
+import type { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
+import type { FrameConnection } from '../../../src/net/peers/transport.ts'
 import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
+import { frame, type LinkMode, Recorder, secretOf, transportOf } from './transport-kit.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-class Recorder implements FrameHandler {
-  connection!: FrameConnection
-  isOpen = false
-  readonly frames: Buffer[] = []
-  takenCount = 0
-  end: CloseReason | undefined
-  onFrame: (frame: Buffer) => void = () => {}
-  opened (): void {
-    this.isOpen = true
-  }
-  frame (bytes: Uint8Array, start: number, end: number): void {
-    this.frames.push(Buffer.from(bytes.subarray(start, end)))
-    this.onFrame(this.frames.at(-1)!)
-  }
-
-  taken (): void {
-    this.takenCount++
-  }
-  closed (why: CloseReason): void {
-    this.end = why
-  }
-}
-
 async function pair (
   t: Test,
-  { stalledMs = 10_000 } = {}
+  mode: LinkMode
 ): Promise<{ near: Recorder, far: Recorder, transport: SocketTransport, close: () => Promise<void> }> {
-  const transport = new SocketTransport({ assemblyBytesMax: 64 << 20, stalledMs })
+  const { transport } = transportOf(mode)
   const far = new Recorder()
   const listener = await transport.listen({ host: '127.0.0.1', port: 0, reusePort: false }, connection => {
     far.connection = connection
@@ -57,15 +36,14 @@ async function pair (
   return { near, far, transport, close }
 }
 
-function frame (size: number, fill: number): Buffer {
-  const bytes = Buffer.alloc(lengthBytes + size, fill)
-  bytes.writeInt32BE(size)
-  return bytes
+function testEachMode (name: string, body: (t: Test, mode: LinkMode) => Promise<void>): void {
+  for (const mode of ['off', 'on'] as const) t.test(`${name} (security ${mode})`, async t => await body(t, mode))
 }
 
-t.test('frames both ways, in pieces of one write', async t => {
-  const { near, far, transport, close } = await pair(t)
-  t.ok(near.connection.write([frame(10, 1), frame(100_000, 2), Buffer.concat([frame(8, 3), frame(9, 4)])]))
+testEachMode('frames both ways, in pieces of one write', async (t, mode) => {
+  const { near, far, transport, close } = await pair(t, mode)
+  const isTaken = near.connection.write([frame(10, 1), frame(100_000, 2), Buffer.concat([frame(8, 3), frame(9, 4)])])
+  t.equal(isTaken, mode === 'off', 'TLS takes one slice at a time')
   far.connection.write([frame(3_000_000, 5)])
   await until(() => far.frames.length === 4 && near.frames.length === 1)
   t.same(far.frames.map(bytes => [bytes.length, bytes[0], bytes.at(-1)]), [
@@ -82,18 +60,21 @@ t.test('frames both ways, in pieces of one write', async t => {
   t.equal(transport.lentBytes, 0)
 })
 
-t.test('memory that the socket may still read into is given back when the connection is gone, not before', async t => {
-  const { near, far, transport } = await pair(t)
-  near.connection.write([frame(3_000_000, 1).subarray(0, 1_000_000)])
-  await until(() => transport.lentBytes > 0)
-  far.connection.end('enough')
-  t.ok(transport.lentBytes > 0)
-  await until(() => near.end !== undefined && far.end !== undefined)
-  t.equal(transport.lentBytes, 0)
-})
+testEachMode(
+  'memory that the socket may still read into is given back when the connection is gone, not before',
+  async (t, mode) => {
+    const { near, far, transport } = await pair(t, mode)
+    near.connection.write([frame(3_000_000, 1).subarray(0, 1_000_000)])
+    await until(() => transport.lentBytes > 0)
+    far.connection.end('enough')
+    t.ok(transport.lentBytes > 0)
+    await until(() => near.end !== undefined && far.end !== undefined)
+    t.equal(transport.lentBytes, 0)
+  }
+)
 
-t.test('what the kernel has not taken is told of later, once for each write, in order', async t => {
-  const { near, far } = await pair(t)
+testEachMode('what the kernel has not taken is told of later, once for each write, in order', async (t, mode) => {
+  const { near, far } = await pair(t, mode)
   const untaken: Buffer[] = []
   let sent = 0
   // Each is written over as soon as it may be: the other side must not see it.
@@ -112,8 +93,8 @@ t.test('what the kernel has not taken is told of later, once for each write, in 
   t.equal(near.connection.unsentBytes, 0)
 })
 
-t.test('an end lets what was written leave, and looks at nothing more', async t => {
-  const { near, far } = await pair(t)
+testEachMode('an end lets what was written leave, and looks at nothing more', async (t, mode) => {
+  const { near, far } = await pair(t, mode)
   far.onFrame = () => {
     far.connection.write([frame(500_000, 9)])
     far.connection.end('enough')
@@ -128,12 +109,12 @@ t.test('an end lets what was written leave, and looks at nothing more', async t 
   t.match(near.end, { text: /closed by the other side/ })
 })
 
-t.test('reasons of an end', async t => {
-  const { near, far } = await pair(t)
+testEachMode('reasons of an end', async (t, mode) => {
+  const { near, far } = await pair(t, mode)
   far.connection.destroy('no more')
   await until(() => near.end !== undefined && far.end !== undefined)
   t.equal(far.end!.text, 'no more')
-  const transport = new SocketTransport({ assemblyBytesMax: 1 << 20 })
+  const { transport } = transportOf(mode)
   const rejected = new Recorder()
   const port = await freePort()
   rejected.connection = transport.connect({ host: '127.0.0.1', port }, rejected)
@@ -144,20 +125,24 @@ t.test('reasons of an end', async t => {
   nowhere.connection = transport.connect({ host: 'a host that cannot be.invalid', port }, nowhere)
   await until(() => nowhere.end !== undefined)
   t.equal(nowhere.end!.refused, false)
-  const other = await pair(t)
+  const other = await pair(t, mode)
   other.near.connection.write([Buffer.from([0x7f, 0xff, 0xff, 0xff])])
   await until(() => other.far.end !== undefined)
   t.match(other.far.end, { text: /a frame of 2147483647 bytes/, malformed: true })
 })
 
-t.test('a peer that takes nothing is given up; one that is slow is not', async t => {
-  const server = net.createServer({ pauseOnConnect: true }).listen({ host: '127.0.0.1', port: 0 })
+testEachMode('a peer that takes nothing is given up; one that is slow is not', async (t, mode) => {
+  const psk = Buffer.from(hkdfSync('sha256', secretOf(1), '', 'ringmq link key', 32))
+  const server = mode === 'off'
+    ? net.createServer()
+    : tls.createServer({ ciphers: 'TLS_AES_128_GCM_SHA256', pskCallback: () => psk })
+  server.listen({ host: '127.0.0.1', port: 0 })
   await once(server, 'listening')
   const { port } = server.address() as net.AddressInfo
   const stalledMs = 1000
-  const transport = new SocketTransport({ assemblyBytesMax: 1 << 20, stalledMs })
+  const { transport } = transportOf(mode, { stalledMs })
   const sockets: net.Socket[] = []
-  server.on('connection', socket => {
+  server.on(mode === 'off' ? 'connection' : 'secureConnection', (socket: net.Socket) => {
     sockets.push(socket.on('error', () => {}))
   })
   t.teardown(() => {

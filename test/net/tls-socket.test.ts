@@ -1,0 +1,160 @@
+/** What connections expect of a socket, for TCP and for both ways of reading TLS. */
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { seededRandom } from '../../src/base/prng.ts'
+import { innerOf, type NodeSocket, openSocket } from '../../src/net/client-socket.ts'
+import { until } from '../until.ts'
+import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
+
+async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {
+  const server = {
+    socket: undefined as unknown as NodeSocket,
+    buffer: (): Uint8Array => shared,
+    /** Returns whether reading goes on. */
+    onRead: (): boolean => true,
+    chunks: [] as Buffer[],
+    bytes: 0,
+    events: [] as string[]
+  }
+  const shared = new Uint8Array(65536)
+  const pair = await connectedPair(kind, handle => {
+    const callback = (count: number, buffer: Uint8Array): boolean => {
+      server.chunks.push(Buffer.from(buffer.subarray(0, count)))
+      server.bytes += count
+      return server.onRead()
+    }
+    const ended = (): void => void server.events.push(`ended after ${server.bytes}`)
+    server.socket = openSocket(handle, { buffer: () => server.buffer(), callback }, halfOpen ? ended : undefined)
+    server.socket.on('error', () => server.events.push('error'))
+    server.socket.on('close', () => server.events.push(`closed after ${server.bytes}`))
+    server.socket.resume()
+  })
+  const received: Buffer[] = []
+  pair.client.on('error', () => {}).on('data', (chunk: Buffer) => received.push(chunk))
+  t.teardown(() => {
+    pair.close()
+    server.socket.destroy()
+  })
+  return { ...pair, server, received }
+}
+
+const sizeOf = (chunks: readonly Buffer[]): number => chunks.reduce((sum, { length }) => sum + length, 0)
+
+t.test("this version of Node lets TLS decrypt into the reader's buffers", async t => {
+  const { server, client } = await setUp(t, 'tls')
+  client.write('abc')
+  await until(() => server.bytes === 3)
+  t.equal(innerOf(server.socket).listenerCount('data'), 0)
+})
+
+testEachSocket('no bytes arrive during a pause or within a resume, and none are lost', async (t, kind) => {
+  const { server, client } = await setUp(t, kind)
+  const random = seededRandom(3)
+  const stream = randomBytes(1_000_000)
+  let [isPaused, violations, pauses] = [false, 0, 0]
+  server.buffer = () => new Uint8Array(1 + Math.floor(random.next() * 30_000))
+  server.onRead = () => {
+    if (isPaused) violations++
+    if (random.next() < 0.5) return true
+    pauses++
+    isPaused = true
+    setImmediate(() => {
+      server.socket.resume()
+      isPaused = false
+    })
+    if (random.next() < 0.5) return false
+    server.socket.pause()
+    return true
+  }
+  for (let at = 0; at < stream.length; at += 7000) client.write(stream.subarray(at, at + 7000))
+  await until(() => server.bytes === stream.length)
+  t.ok(Buffer.concat(server.chunks).equals(stream))
+  t.equal(violations, 0)
+  t.ok(pauses > 10)
+})
+
+testEachSocket('the end of the stream comes after the bytes that wait for a resume', async (t, kind) => {
+  for (const halfOpen of [false, true]) {
+    const { server, client, received } = await setUp(t, kind, { halfOpen })
+    server.buffer = () => new Uint8Array(1000)
+    server.onRead = () => {
+      setImmediate(() => server.socket.resume())
+      return false
+    }
+    client.end(Buffer.alloc(40_000))
+    await until(() => server.events.length > 0)
+    t.same(server.events, [halfOpen ? 'ended after 40000' : 'closed after 40000'])
+    if (!halfOpen) continue
+    server.socket.write(Buffer.from('late'))
+    server.socket.end()
+    await once(client, 'close')
+    t.equal(Buffer.concat(received).toString(), 'late', 'a half-closed client still gets responses')
+  }
+})
+
+testEachSocket('a write is finished when the socket says so, and its memory can be reused', async (t, kind) => {
+  const { server: { socket }, client, received } = await setUp(t, kind)
+  const random = seededRandom(5)
+  const expected: Buffer[] = []
+  const released: number[] = []
+  const first = Buffer.from('short')
+  socket.write(first)
+  t.equal(socket.writableLength, 0, 'a short write to an idle socket finishes at once')
+  expected.push(Buffer.from(first))
+  first.fill(0)
+  for (let round = 0; round < 60; round++) {
+    const pieces = Array.from(
+      { length: 1 + round % 4 },
+      () => randomBytes(Math.floor(random.next() ** 4 * 300_000))
+    )
+    expected.push(Buffer.concat(pieces))
+    const release = (): void => {
+      released.push(round)
+      for (const piece of pieces) piece.fill(0)
+    }
+    socket.cork()
+    for (const piece of pieces) socket.write(piece)
+    socket.uncork()
+    if (socket.writableLength === 0) release()
+    else socket.write(new Uint8Array(0), release)
+    if (random.next() < 0.5) await nextTurn()
+  }
+  socket.destroySoon()
+  await once(client, 'close')
+  t.ok(Buffer.concat(received).equals(Buffer.concat(expected)), 'and all of it leaves before the socket closes')
+  t.same(released.toSorted((a, b) => a - b), Array.from({ length: 60 }, (_, round) => round))
+})
+
+testEachSocket('a write that never leaves is reported as failed', async (t, kind) => {
+  const { server, client } = await setUp(t, kind)
+  client.pause()
+  const results: boolean[] = []
+  server.socket.write(new Uint8Array(64 << 20))
+  server.socket.write(new Uint8Array(0), error => results.push(error instanceof Error))
+  await nextTurn()
+  t.same(results, [])
+  server.socket.destroy()
+  await until(() => server.events.length > 0 && results.length > 0)
+  t.same(results, [true])
+})
+
+t.test('OpenSSL gets one slice at a time, however much is unsent', async t => {
+  const { server: { socket }, client, received } = await setUp(t, 'tls')
+  let most = 0
+  client.on('data', () => most = Math.max(most, innerOf(socket).writableLength))
+  socket.write(new Uint8Array(8 << 20))
+  most = innerOf(socket).writableLength
+  await until(() => sizeOf(received) === 8 << 20)
+  t.equal(most, 64 * 1024)
+})
+
+for (const kind of ['tls', 'tls with data events'] as const) {
+  t.test(`a damaged record closes the connection (${kind})`, async t => {
+    const { server, wire } = await setUp(t, kind)
+    wire.write(Buffer.concat([Buffer.of(0x17, 3, 3, 0, 40), Buffer.alloc(40)]))
+    await until(() => server.events.length === 2)
+    t.same(server.events, ['error', 'closed after 0'])
+  })
+}
