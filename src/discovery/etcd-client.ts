@@ -58,7 +58,7 @@ const tokenRejections: ReadonlySet<number> = new Set([unauthenticated, invalidAr
 
 const remedies: ReadonlyArray<[pattern: RegExp, remedy: string]> = [
   [/user name is empty|invalid user ID or password/, 'check discovery.etcd.user and discovery.etcd.password_file'],
-  [/permission denied/, "give the user's role readwrite on the keys with the prefix /ringmq/"],
+  [/permission denied/, 'check discovery.etcd.user, whose role needs readwrite on the prefix /ringmq/'],
   [/CommonName of client/, 'use a client certificate without a common name'],
   [/self.signed|unable to (get|verify)/, 'set discovery.etcd.ca_file to the CA of etcd'],
   [/alert (bad certificate|certificate required|unknown ca)/, 'check discovery.etcd.cert_file and key_file']

@@ -110,6 +110,7 @@ t.test('TLS, a client certificate and a password', { skip: withoutEtcd ?? false 
   await t.test('a broker founds its cluster and registers', async t => {
     const { clusterId } = await openBroker(t, {
       ...access,
+      dataDir: await temporaryFolder(t),
       threads: 1,
       raftAddr: `127.0.0.1:${await freePort()}`,
       discoveryType: 'etcd',
