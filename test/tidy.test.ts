@@ -128,11 +128,12 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/client/cluster/connection.ts',
     'src/client/security/',
     'src/cli/bench/beanstalk.ts',
-    'src/cli/security/',
+    'src/cli/ip-address.ts',
     'src/disk/folder-lock.ts'
   ],
   'node:crypto': [
     'src/cli/security/',
+    'src/cli/profiles/profile.ts',
     'src/base/prng.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',

@@ -46,6 +46,14 @@ export function parseBindAddress (text: string): HostPort | undefined {
   return address === undefined ? undefined : { host: address.host, port: 0 }
 }
 
+const defaultPort = 9092
+
+/** Splits a valid `HOST` or `HOST:PORT`. */
+export function parseBroker (address: string): HostPort {
+  const { host, port } = /^\[?(?<host>[^\]]+?)\]?(?::(?<port>\d+))?$/.exec(address)!.groups!
+  return { host: host!, port: port === undefined ? defaultPort : Number(port) }
+}
+
 export function formatAddress ({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

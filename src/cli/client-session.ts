@@ -1,19 +1,22 @@
 /** The parts that all client commands share: flags, configuration file, log, connection and error handling. */
 import { existsSync, readFileSync } from 'node:fs'
 import { type Command, Option } from 'commander'
-import { formatAddress } from '../base/address.ts'
+import { formatAddress, parseBroker } from '../base/address.ts'
 import { type ClientConfig, loadClient, type LoadedClientConfig } from '../base/config/client-config.ts'
 import type { ConfigFile } from '../base/config/config-file.ts'
+import { brokerVariable } from '../base/config/config.ts'
 import { expandHome } from '../base/config/home-path.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
+import type { Credentials } from './profiles/profile.ts'
+import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
 
 /** This file is read if it exists and no --config is given. */
 const defaultConfigFile = 'configs/client.json'
 
-export interface ClientFlags {
+export interface ClientFlags extends ProfileFlags {
   readonly broker?: string[]
   /** The configuration files that were named. Only the last one is used. */
   readonly config?: readonly string[]
@@ -64,6 +67,11 @@ export function addConnectionFlags (command: Command): Command {
       collect
     )
     .option(
+      '--profile <name>',
+      'brokers and login: a saved profile or its file (default: RINGMQ_PROFILE, else default)'
+    )
+    .option('--command-config <file>', "brokers and login from Kafka's client.properties")
+    .option(
       '--config <file>',
       `client configuration, JSON or YAML (default: ${defaultConfigFile} if it exists)`,
       collect
@@ -89,16 +97,21 @@ export function readConfigFile (path: string): ConfigFile {
 }
 
 export interface Session {
-  readonly config: ClientConfig
+  readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile'>
   readonly cluster: Cluster
+  /** Those with which `cluster` connects. */
+  readonly credentials: Credentials
   /** The client's logger, or undefined if no log file is configured. */
   readonly logger: Logger | undefined
 }
 
 export const clientConfig = (flags: ClientFlags): ClientConfig => loadConfig(flags).config
 
+const isProperties = (path: string): boolean => path.endsWith('.properties')
+
 function loadConfig (flags: ClientFlags): LoadedClientConfig {
-  const path = flags.config?.at(-1) ?? (existsSync(defaultConfigFile) ? defaultConfigFile : undefined)
+  const path = flags.config?.findLast(path => !isProperties(path)) ??
+    (existsSync(defaultConfigFile) ? defaultConfigFile : undefined)
   const { broker, log, timeout, topic, partition, message, offset, count, partitions, replicas } = flags
   return loadClient(
     {
@@ -137,17 +150,30 @@ export async function withSession (
   flags: ClientFlags,
   run: (session: Session) => Promise<void>
 ): Promise<void> {
-  const { config, warnings } = loadConfig(flags)
-  for (const warning of warnings) console.error(`ringmq: ${warning}`)
+  const loaded = loadConfig(flags)
+  for (const warning of loaded.warnings) console.error(`ringmq: ${warning}`)
+  // Imported lazily, because `ringmq broker` does not need the client.
+  const [{ Cluster }, { chooseTarget }, { credentialsOf, securityOptions }] = await Promise.all([
+    import('../client/cluster/cluster.ts'),
+    import('./profiles/target.ts'),
+    import('./profiles/profile.ts')
+  ])
+  const commandConfig = flags.commandConfig ?? flags.config?.findLast(isProperties)
+  const target = chooseTarget({ profile: flags.profile, commandConfig }, namedBrokers(flags, loaded))
+  const config = {
+    ...loaded.config,
+    brokerAddrs: target.brokers,
+    targetFlags: target.flags,
+    profile: target.profile?.label
+  }
+  const credentials = await credentialsOf(target.profile)
+  const brokers = config.brokerAddrs.map(parseBroker)
+  const cluster = new Cluster({ brokers, timeoutMs: config.timeoutMs, ...securityOptions(credentials) })
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
-  const brokers = config.brokerAddrs.map(parseBroker)
-  // Imported lazily, because `ringmq broker` does not need the client.
-  const { Cluster } = await import('../client/cluster/cluster.ts')
-  const cluster = new Cluster({ brokers, timeoutMs: config.timeoutMs })
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
-    await run({ config, cluster, logger })
+    await run({ config, cluster, credentials, logger })
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
@@ -159,7 +185,15 @@ export async function withSession (
   }
 }
 
-export const placeOf = ({ brokerAddrs, topic, timeoutMs }: ClientConfig): FailurePlace => ({
+function namedBrokers ({ broker }: ClientFlags, { config, given }: LoadedClientConfig): NamedBrokers {
+  const list = config.brokerAddrs
+  if (broker !== undefined) return { list, from: 'flag' }
+  return { list, from: process.env[brokerVariable] ? 'variable' : given.has('brokerAddrs') ? 'file' : 'default' }
+}
+
+export const placeOf = ({ brokerAddrs, topic, timeoutMs, targetFlags, profile }: Session['config']): FailurePlace => ({
+  targetFlags,
+  profile,
   brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))),
   topic,
   timeoutMs
@@ -172,13 +206,6 @@ async function openClientLog (path: string): Promise<LogOutput> {
   } catch (error) {
     throw new CliError((error as Error).message)
   }
-}
-
-const defaultPort = 9092
-
-export function parseBroker (address: string): { host: string, port: number } {
-  const { host, port } = /^\[?(?<host>[^\]]+?)\]?(?::(?<port>\d+))?$/.exec(address)!.groups!
-  return { host: host!, port: port === undefined ? defaultPort : Number(port) }
 }
 
 export function requireTopic (config: ClientConfig): string {

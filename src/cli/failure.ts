@@ -1,10 +1,11 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
 import { ConfigError } from '../base/config/config.ts'
 import { printable } from '../base/text/printable.ts'
-import { BrokerError } from '../client/errors/broker-error.ts'
+import { AccessError } from '../client/errors/access-error.ts'
+import { BrokerError, isDenial } from '../client/errors/broker-error.ts'
 import { ConnectionError, silentPortAdvice } from '../client/errors/connection-error.ts'
 import { RingMQError } from '../client/errors/error.ts'
-import { commandLine } from './command-line.ts'
+import { commandLine, type TargetFlags } from './command-line.ts'
 
 /**
  * The exit code for each kind of failure. Scripts depend on the codes, so their meanings never change. 130 and 143
@@ -30,7 +31,9 @@ export const exitCode = {
   /** The brokers rejected the request, because of its content or the current state. */
   rejected: 7,
   /** Stored data is damaged. */
-  damaged: 8
+  damaged: 8,
+  /** The TLS handshake or the login failed, or the client lacks a right. */
+  denied: 9
 } as const
 
 /** A failure whose message is complete and can be shown to the user as it is. */
@@ -43,7 +46,9 @@ export class CliError extends Error {
   }
 }
 
-export interface FailurePlace {
+export interface FailurePlace extends TargetFlags {
+  /** Names the command's profile, if it has one. */
+  readonly profile?: string | undefined
   readonly brokers: readonly string[]
   readonly topic: string
   readonly timeoutMs: number
@@ -77,6 +82,7 @@ function codeOf (error: unknown): number {
   const { code, canRetry } = error
   if (code === 'INVALID_ARGUMENT') return exitCode.usage
   if (error instanceof ConnectionError) return code === 'TIMEOUT' ? exitCode.timedOut : exitCode.unreachable
+  if (error instanceof AccessError || isDenial(error)) return exitCode.denied
   if (absent.has(code)) return exitCode.notFound
   if (code === 'CORRUPT_MESSAGE') return exitCode.damaged
   // A retriable error gets here only after its retries have timed out.
@@ -84,10 +90,20 @@ function codeOf (error: unknown): number {
 }
 
 function describeError (error: unknown, place: FailurePlace | undefined): string {
+  if (place !== undefined && isDenial(error)) {
+    return `${error.message} (${error.code}); to see the client's principal: ${commandLine('whoami', place)}`
+  }
   if (place !== undefined && error instanceof BrokerError) return describeRejection(error, place)
   if (place !== undefined && error instanceof ConnectionError) return describeConnection(error, place)
+  if (place !== undefined && error instanceof AccessError) return `${error.message}; ${profileAdvice(place)}`
   return error instanceof Error ? error.message : String(error)
 }
+
+/** The SDK's messages name its options, whose values the command line takes from a profile. */
+const profileAdvice = ({ profile }: FailurePlace): string =>
+  profile === undefined
+    ? 'a secured broker needs --profile or --command-config'
+    : `the settings for TLS and the login are those of ${profile}`
 
 const connectionAdvice: Readonly<Record<string, string>> = {
   ECONNREFUSED: `nothing listens there; start a broker with: ${
@@ -103,7 +119,10 @@ const connectionAdvice: Readonly<Record<string, string>> = {
   ENETUNREACH: "no route to the host; check the broker's address and the network"
 }
 
-function describeConnection ({ address, code, node }: ConnectionError, { brokers, timeoutMs }: FailurePlace): string {
+function describeConnection ({ address, code, node, advice: cause }: ConnectionError, place: FailurePlace): string {
+  const { brokers, timeoutMs, profile } = place
+  const isSecurity = cause !== undefined && code !== 'TIMEOUT'
+  if (isSecurity && profile !== undefined) return `cannot reach ${address} (${code}): ${cause}; ${profileAdvice(place)}`
   // The bootstrap broker responded, but an advertised address in its metadata is unreachable.
   if (node !== undefined) {
     const what = code === 'TIMEOUT' ? `no response within ${timeoutMs} ms` : code
@@ -116,11 +135,12 @@ function describeConnection ({ address, code, node }: ConnectionError, { brokers
   }
   return `cannot reach ${brokers.includes(address) ? brokers.join(' or ') : address} (${code}): ${
     connectionAdvice[code] ?? "check the broker's address and the network"
-  }`
+  }${isSecurity ? ` If so, ${profileAdvice(place)}` : ''}`
 }
 
-function describeRejection (error: BrokerError, { topic, brokers, timeoutMs }: FailurePlace): string {
-  const command = (words: string): string => commandLine(words, brokers)
+function describeRejection (error: BrokerError, place: FailurePlace): string {
+  const { topic, timeoutMs } = place
+  const command = (words: string): string => commandLine(words, place)
   switch (error.code) {
     case 'UNKNOWN_TOPIC_OR_PARTITION':
       return `there is no topic ${topic}; create it with: ${

@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander'
 import { isClientFile } from '../base/config/config-file.ts'
 import { settingFlag, settingNames } from '../base/config/config.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
+import { addAclCommands } from './acl/acl-program.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
 import { addClusterCommands } from './cluster/cluster-program.ts'
@@ -20,8 +21,12 @@ import { addLogCommands } from './log/log-program.ts'
 import { addMessageCommands } from './messages/message-program.ts'
 import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
+import { addProfileCommands } from './profiles/profile-program.ts'
+import { addQuotaCommands } from './quota/quota-program.ts'
+import { addSecurityCommands } from './security/security-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
+import { addUserCommands } from './user/user-program.ts'
 import { version } from '../base/package-version.ts'
 import { programName } from './command-line.ts'
 
@@ -66,6 +71,11 @@ export function buildProgram (): Command {
   addDlqCommands(program)
   addTransactionCommands(program)
   addJobsCommands(program)
+  addSecurityCommands(program)
+  addUserCommands(program)
+  addAclCommands(program)
+  addQuotaCommands(program)
+  addProfileCommands(program)
   addConfigCommands(program)
   addBenchCommands(program)
   addLogCommands(program)

@@ -1,6 +1,7 @@
 /**
  * Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The
- * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts.
+ * others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts,
+ * security-examples.integration.test.ts.
  */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
@@ -101,7 +102,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   }]
 ]
 
-for (const example of examples(/^(?!(bench|broker|cluster|log)\b)/)) {
+for (const example of examples(/^(?!(bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/)) {
   t.test(example, async t => {
     await run('create-topic --topic demo')
     let line = example

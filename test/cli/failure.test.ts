@@ -5,7 +5,7 @@ import { BrokerError } from '../../src/client/errors/broker-error.ts'
 import { ConnectionError } from '../../src/client/errors/connection-error.ts'
 import { invalidArgument } from '../../src/client/errors/error.ts'
 
-const place = { brokers: ['a:1', 'b:2'], topic: 'demo', timeoutMs: 5000 }
+const place = { brokers: ['a:1', 'b:2'], topic: 'demo', timeoutMs: 5000, targetFlags: ' --profile shop' }
 
 t.test('each failure is one line with what, where and what to try', async t => {
   const at = { host: 'a', port: 1 }

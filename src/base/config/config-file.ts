@@ -98,6 +98,18 @@ export function parseText (text: string): unknown {
   }
 }
 
+export const topLevelKeys = (file: ConfigFile): string[] => Object.keys(parseFile(file).tree)
+
+/** Returns the file's text with a key set to `value`, or without the key if `value` is undefined. Comments are kept. */
+export function withTopLevelKey (file: ConfigFile, key: string, value: object | undefined): string {
+  const { document } = parseFile(file)
+  if (value === undefined) document.delete(key)
+  else document.set(key, document.createNode(value, { flow: false }))
+  // A map without keys is written as `{}`, and would keep that style when keys are added later.
+  if (yaml().isMap(document.contents)) document.contents.flow = false
+  return document.toString({ lineWidth: 0 })
+}
+
 function parseFile (file: ConfigFile): ParsedFile {
   const { name } = file
   const { LineCounter, parseDocument } = yaml()

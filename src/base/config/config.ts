@@ -582,16 +582,19 @@ function readEnvironment (environment: Readonly<Record<string, string | undefine
   }
 }
 
+/** The variables that only client commands read. */
+const clientVariables = [brokerVariable, 'RINGMQ_PROFILE', 'RINGMQ_PASSWORD', 'RINGMQ_TOKEN']
+
 /** Returns a warning for each `RINGMQ_` variable that neither a broker nor a client command reads. */
 export function unknownVariables (environment: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(environment)
     .filter(([variable, value]) =>
-      variable.startsWith('RINGMQ_') && variable !== brokerVariable && !nameByVariable.has(variable) &&
+      variable.startsWith('RINGMQ_') && !clientVariables.includes(variable) && !nameByVariable.has(variable) &&
       !serviceVariable.test(`${variable}=${value}`)
     )
     .map(([variable]) =>
       `${variable}: unknown environment variable, ignored${
-        suggestion(variable, [...nameByVariable.keys(), brokerVariable])
+        suggestion(variable, [...nameByVariable.keys(), ...clientVariables])
       }`
     )
 }

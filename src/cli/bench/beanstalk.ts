@@ -1,7 +1,9 @@
 /** A minimal beanstalkd client for the benchmark. It uses one connection, on which responses arrive in order. */
 import { connect, type Socket } from 'node:net'
-import type { HostPort } from '../../base/address.ts'
+import { connect as connectTls } from 'node:tls'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
+import { tlsOptions } from '../profiles/profile.ts'
+import type { LoadTarget } from './load.ts'
 
 interface Waiting {
   readonly resolve: (words: readonly string[]) => void
@@ -17,8 +19,12 @@ export class Beanstalk {
   #input = ''
   #failure: Error | undefined
 
-  constructor (address: HostPort, timeoutMs: number) {
-    this.#socket = connect({ ...address, noDelay: true })
+  /** The protocol has no login, so only the TLS part of the credentials applies. */
+  constructor ({ brokers, credentials }: LoadTarget, timeoutMs: number) {
+    const address = brokers[0]!
+    const tls = tlsOptions(credentials)
+    this.#socket = (tls === undefined ? connect(address) : connectTls({ ...tls, ...address }))
+      .setNoDelay()
       .setEncoding('latin1')
       .setTimeout(timeoutMs)
       .on('data', (text: string) => this.#take(text))

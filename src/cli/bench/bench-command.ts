@@ -1,11 +1,13 @@
 /** `ringmq bench` puts load on one broker, or on two in turn, and prints the results. */
-import { formatAddress, type HostPort } from '../../base/address.ts'
+import { formatAddress, type HostPort, parseBroker } from '../../base/address.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import type { Work } from './load.ts'
+import type { LoadTarget, Work } from './load.ts'
 import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
 import type { Measured } from './round.ts'
-import { parseBroker, type Session } from '../client-session.ts'
+import type { Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
+import { credentialsOf } from '../profiles/profile.ts'
+import { chooseTarget } from '../profiles/target.ts'
 import { printJson } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -13,16 +15,17 @@ import { Table } from '../terminal/table.ts'
 
 interface Subject {
   readonly name: string
-  readonly brokers: readonly HostPort[]
+  readonly target: LoadTarget
   readonly rounds: Measured[]
 }
 
-export async function bench ({ config }: Session, work: Work, flags: BenchFlags): Promise<void> {
+export async function bench ({ config, credentials }: Session, work: Work, flags: BenchFlags): Promise<void> {
   const options = benchOptions(work, flags, config.timeoutMs)
   const given = config.brokerAddrs.map(parseBroker)
   const brokers = work === 'jobs' ? [{ host: given[0]!.host, port: options.jobsPort }] : given
-  const subjects = [brokers, ...options.compare === undefined ? [] : [options.compare]]
-    .map((brokers): Subject => ({ name: brokers.map(formatAddress).join(), brokers, rounds: [] }))
+  const others = options.compare === undefined ? [] : [await comparedTarget(options.compare, flags)]
+  const subjects = [{ brokers, credentials, targetFlags: config.targetFlags }, ...others]
+    .map((target): Subject => ({ name: target.brokers.map(formatAddress).join(), target, rounds: [] }))
   await measureAll(subjects, options)
   const results = subjects.map(({ name, rounds }) => ({ broker: name, ...medianOf(rounds) }))
   const ratio = results[1] === undefined ? undefined : ratioOf(results[0]!, results[1])
@@ -30,11 +33,18 @@ export async function bench ({ config }: Session, work: Work, flags: BenchFlags)
   else printResults(work, results, ratio)
 }
 
+/** The other broker never gets the credentials of the first. */
+async function comparedTarget (brokers: readonly HostPort[], { compareProfile }: BenchFlags): Promise<LoadTarget> {
+  const named = { list: brokers.map(formatAddress), from: 'flag' } as const
+  const { profile, flags } = chooseTarget({ profile: compareProfile ?? '' }, named)
+  return { brokers, credentials: await credentialsOf(profile), targetFlags: flags }
+}
+
 /** Alternates between the subjects in each round, so that other load on the machine affects them equally. */
 async function measureAll (subjects: readonly Subject[], options: BenchOptions): Promise<void> {
   const { measure, reach } = await import('./round.ts')
   // Report a wrong address before measuring anything.
-  for (const { brokers } of subjects) await reach(brokers, options)
+  for (const { target } of subjects) await reach(target, options)
   const stop = new StopSignal()
   const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, {
     broker: subjects[0]!.name,
@@ -42,10 +52,10 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
   })
   try {
     for (let round = 0; round < options.rounds; round++) {
-      for (const { name, brokers, rounds } of subjects) {
+      for (const { name, target, rounds } of subjects) {
         rounds.push(
           await measure(
-            brokers,
+            target,
             options,
             (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }),
             stop.signal

@@ -29,6 +29,7 @@ export function addBenchCommands (program: Command): void {
           work === 'jobs' ? 'job queue (at its beanstalkd port)' : 'broker'
         } in alternating rounds, and print the ratio`
       )
+      .option('--compare-profile <name>', 'the profile for that one (default: none)')
       .option('--rounds <n>', 'number of rounds, of which the median is printed (default: 3 with --compare, else 1)')
     return work === 'consume'
       ? command

@@ -3,7 +3,10 @@
  * process that listens on the port. Otherwise it comes from RingMQ's metrics page.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { get } from 'node:https'
+import { text } from 'node:stream/consumers'
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { type Credentials, secretIn, tlsOptions } from '../profiles/profile.ts'
 
 const responseTimeoutMs = 3000
 /** USER_HZ, which is 100 on every architecture of Linux that Node.js runs on. */
@@ -12,26 +15,46 @@ const ticksPerSecond = 100
 /**
  * Returns a function that reads the total CPU time of these brokers, or undefined if it is unavailable for any of them.
  */
-export async function brokersCpu (addresses: readonly HostPort[]): Promise<(() => Promise<number>) | undefined> {
-  const readers = await Promise.all(addresses.map(brokerCpu))
+export async function brokersCpu (
+  addresses: readonly HostPort[],
+  credentials: Credentials
+): Promise<(() => Promise<number>) | undefined> {
+  const readers = await Promise.all(addresses.map(async address => await brokerCpu(address, credentials)))
   if (readers.includes(undefined)) return undefined
   return async () =>
     (await Promise.all(readers.map(async read => await read!()))).reduce((sum, seconds) => sum + seconds, 0)
 }
 
-async function brokerCpu (address: HostPort): Promise<(() => Promise<number>) | undefined> {
+async function brokerCpu (address: HostPort, credentials: Credentials): Promise<(() => Promise<number>) | undefined> {
   const pid = listenerOf(address)
   if (pid !== undefined) return async () => cpuOfProcess(pid)
-  return await cpuOfPage(address).catch(() => undefined) === undefined
+  return await cpuOfPage(address, credentials).catch(() => undefined) === undefined
     ? undefined
-    : async () => (await cpuOfPage(address))!
+    : async () => (await cpuOfPage(address, credentials))!
 }
 
-async function cpuOfPage (address: HostPort): Promise<number | undefined> {
-  const response = await fetch(`http://${formatAddress(address)}/metrics`, {
-    signal: AbortSignal.timeout(responseTimeoutMs)
+async function metricsPage (address: HostPort, credentials: Credentials): Promise<string> {
+  const place = `${formatAddress(address)}/metrics`
+  const signal = AbortSignal.timeout(responseTimeoutMs)
+  const tls = tlsOptions(credentials)
+  // HTTP carries the password itself, so the request has it only over TLS.
+  if (tls === undefined) return await (await fetch(`http://${place}`, { signal })).text()
+  const options = { ...tls, signal, agent: false, headers: authorization(credentials) }
+  return await new Promise((resolve, reject) => {
+    get(`https://${place}`, options, response => resolve(text(response))).on('error', reject)
   })
-  const values = [...(await response.text()).matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map((
+}
+
+function authorization ({ sasl }: Credentials): Record<string, string> {
+  if (sasl === undefined) return {}
+  const secret = secretIn(sasl.secret, sasl.mechanism)
+  const basic = Buffer.from(`${sasl.username}:${secret}`).toString('base64')
+  return { authorization: sasl.mechanism === 'OAUTHBEARER' ? `Bearer ${secret}` : `Basic ${basic}` }
+}
+
+async function cpuOfPage (address: HostPort, credentials: Credentials): Promise<number | undefined> {
+  const page = await metricsPage(address, credentials)
+  const values = [...page.matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map((
     [, value]
   ) => Number(value))
   return values.length === 2 ? values[0]! + values[1]! : undefined

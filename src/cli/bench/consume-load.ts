@@ -4,7 +4,6 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { check } from '../../client/errors/broker-error.ts'
-import { Cluster } from '../../client/cluster/cluster.ts'
 import { fetchBatches } from '../../client/cluster/wire.ts'
 import {
   baseOffsetOf,
@@ -15,11 +14,12 @@ import {
 } from '../../record/record-batch.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
+import { openCluster } from './open-cluster.ts'
 
 const limits = { maxWaitMs: 500, maxBytes: 8 * 2 ** 20, partitionMaxBytes: 2 ** 20 }
 
 export async function consume (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
-  const cluster = new Cluster(load)
+  const cluster = openCluster(load)
   try {
     const topic = await cluster.topic(load.topic)
     const ranges = await cluster.offsets(topic, topic.partitions.map(({ index }) => index))

@@ -7,12 +7,12 @@ import { Pace } from './pace.ts'
 import { sampleText } from './sample-text.ts'
 
 export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
-  const { brokers, timeoutMs, topic: tube, valueBytes, rate, connections } = load
+  const { timeoutMs, topic: tube, valueBytes, rate, connections } = load
   const put = `put 0 0 60 ${valueBytes}\r\n${sampleText(valueBytes)}`
   const reserve = `reserve-with-timeout ${Math.ceil(timeoutMs / 2000)}`
   await Promise.all(
     ownConnections(load).map(async () => {
-      const queue = new Beanstalk(brokers[0]!, timeoutMs)
+      const queue = new Beanstalk(load, timeoutMs)
       try {
         await queue.request(`use ${tube}`, 'USING')
         await queue.request(`watch ${tube}`, 'WATCHING')

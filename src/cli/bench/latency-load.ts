@@ -5,19 +5,20 @@
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
 import { check } from '../../client/errors/broker-error.ts'
-import { Cluster, type PartitionInfo } from '../../client/cluster/cluster.ts'
+import type { Cluster, PartitionInfo } from '../../client/cluster/cluster.ts'
 import { fetchBatches, produceBatch } from '../../client/cluster/wire.ts'
 import { Codec } from '../../record/compression.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, recordCountOf } from '../../record/record-batch.ts'
 import { readRecords } from '../../record/records.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
+import { openCluster } from './open-cluster.ts'
 import { Pace } from './pace.ts'
 
 const limits = { maxWaitMs: 100, maxBytes: 2 ** 20, partitionMaxBytes: 2 ** 20 }
 
 export async function measureLatency (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
-  const cluster = new Cluster(load)
+  const cluster = openCluster(load)
   try {
     const { partitions } = await cluster.topic(load.topic)
     // Each partition gets only one reader, because two would count each message twice.

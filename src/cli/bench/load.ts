@@ -1,13 +1,20 @@
 /** The load that `ringmq bench` puts on brokers, and how threads and connections share it. */
 import type { HostPort } from '../../base/address.ts'
 import type { Compression } from '../../client/producer/producer-options.ts'
+import type { TargetFlags } from '../command-line.ts'
+import type { Credentials } from '../profiles/profile.ts'
 
 export type Work = 'produce' | 'consume' | 'latency' | 'jobs'
 
-/** The parameters of a load. They are plain data, because they are sent to the threads. */
-export interface Load {
-  readonly work: Work
+/** The brokers that a load goes to. */
+export interface LoadTarget extends TargetFlags {
   readonly brokers: readonly HostPort[]
+  readonly credentials: Credentials
+}
+
+/** The parameters of a load. They are plain data, because they are sent to the threads. */
+export interface Load extends LoadTarget {
+  readonly work: Work
   readonly timeoutMs: number
   readonly topic: string
   readonly threads: number

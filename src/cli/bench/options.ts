@@ -4,7 +4,7 @@ import { parseAcks, parseCompression } from '../messages/produce-arguments.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
 import { type HostPort, parseAddress } from '../../base/address.ts'
 import { parseSize } from '../../base/text/units.ts'
-import type { Load, Work } from './load.ts'
+import type { Load, LoadTarget, Work } from './load.ts'
 
 export interface BenchFlags extends ClientFlags {
   readonly duration?: string
@@ -16,12 +16,13 @@ export interface BenchFlags extends ClientFlags {
   readonly rate?: string
   readonly rounds?: string
   readonly compare?: string
+  readonly compareProfile?: string
   readonly jobsPort?: string
 }
 
 export interface BenchOptions {
   /** The load without its target, which each round fills in. */
-  readonly load: Omit<Load, 'brokers' | 'topic'>
+  readonly load: Omit<Load, keyof LoadTarget | 'topic'>
   readonly durationMs: number
   readonly rounds: number
   readonly partitions: number
@@ -51,6 +52,9 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
   const bytesMin = work === 'latency' ? latencyBytesMin : 1
   if (!(valueBytes >= bytesMin && valueBytes <= batchBytesMax)) {
     reject('--size', flags.size!, `a size from ${bytesMin} bytes to 64MiB`)
+  }
+  if (flags.compareProfile !== undefined && flags.compare === undefined) {
+    reject('--compare-profile', flags.compareProfile, 'a profile only together with --compare')
   }
   const threads = number('--threads', flags.threads, 1, 1, 64)
   const partitions = number('--partitions', flags.partitions, 4, 1, 10_000)

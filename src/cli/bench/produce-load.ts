@@ -2,17 +2,17 @@
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
 import { check } from '../../client/errors/broker-error.ts'
-import { Cluster } from '../../client/cluster/cluster.ts'
 import type { Connection } from '../../client/cluster/connection.ts'
 import { produceBatch } from '../../client/cluster/wire.ts'
 import { Codec } from '../../record/compression.ts'
 import type { ThreadCounts } from './counts.ts'
 import { type Load, ownConnections, shareOf, type ThreadLoad } from './load.ts'
+import { openCluster } from './open-cluster.ts'
 import { Pace } from './pace.ts'
 import { sampleText } from './sample-text.ts'
 
 export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
-  const cluster = new Cluster(load)
+  const cluster = openCluster(load)
   try {
     const { partitions } = await cluster.topic(load.topic)
     const batch = batchOf(load)

@@ -7,11 +7,10 @@
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
-import { formatAddress, type HostPort } from '../../base/address.ts'
+import { type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
-import { Cluster } from '../../client/cluster/cluster.ts'
 import { describeCluster } from '../../protocol/apis/describe-cluster.ts'
 import { Offload } from '../../runtime/offload.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -20,7 +19,8 @@ import { commandLine } from '../command-line.ts'
 import { Beanstalk } from './beanstalk.ts'
 import { brokersCpu } from './broker-cpu.ts'
 import { Counted, sharedCounts, stopThreads } from './counts.ts'
-import type { Load, ThreadLoad } from './load.ts'
+import type { Load, LoadTarget, ThreadLoad } from './load.ts'
+import { openCluster } from './open-cluster.ts'
 import type { ConnectionFailure } from './load-thread.ts'
 import type { BenchOptions } from './options.ts'
 
@@ -53,14 +53,14 @@ const defaultBatchBytesMax = 1_000_000
 const recordOverheadMax = 100
 
 export async function measure (
-  brokers: readonly HostPort[],
+  target: LoadTarget,
   options: BenchOptions,
   onProgress: OnProgress,
   signal: AbortSignal
 ): Promise<Measured> {
-  const load: Load = { ...options.load, brokers, topic: `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 8)}` }
-  if (load.work === 'jobs') return await run(load, brokers, options.durationMs, onProgress, signal)
-  const cluster = new Cluster(load)
+  const load: Load = { ...options.load, ...target, topic: `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 8)}` }
+  if (load.work === 'jobs') return await run(load, load.brokers, options.durationMs, onProgress, signal)
+  const cluster = openCluster(load)
   try {
     // Connect first, so that an unreachable broker does not also cause a failed attempt to delete the topic.
     await cluster.any()
@@ -79,12 +79,12 @@ export async function measure (
 }
 
 /** Checks that the brokers are reachable. A failure here gives a clearer error than one in a load thread. */
-export async function reach (brokers: readonly HostPort[], { load: { work, timeoutMs } }: BenchOptions): Promise<void> {
+export async function reach (target: LoadTarget, { load: { work, timeoutMs } }: BenchOptions): Promise<void> {
   if (work === 'jobs') {
-    const queue = new Beanstalk(brokers[0]!, timeoutMs)
+    const queue = new Beanstalk(target, timeoutMs)
     await queue.request('use default', 'USING').finally(() => queue.close())
   } else {
-    const cluster = new Cluster({ brokers, timeoutMs })
+    const cluster = openCluster({ ...target, timeoutMs })
     // Send a request, because a port that serves another protocol also accepts connections.
     await cluster.any().then(async connection => await connection.request(describeCluster, 0, {})).finally(() =>
       cluster.close()
@@ -92,9 +92,9 @@ export async function reach (brokers: readonly HostPort[], { load: { work, timeo
   }
 }
 
-function warnTopicLeft ({ topic, brokers }: Load, error: unknown): void {
+function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
   if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return
-  const command = commandLine(`delete-topic --topic ${topic}`, brokers.map(formatAddress))
+  const command = commandLine(`delete-topic --topic ${topic}`, { targetFlags })
   printNote(
     `ringmq: topic ${topic} may be left behind (${
       error instanceof Error ? error.message : String(error)
@@ -143,7 +143,7 @@ async function run (
   onProgress: OnProgress,
   signal: AbortSignal
 ): Promise<Measured> {
-  const cpu = await brokersCpu(brokers)
+  const cpu = await brokersCpu(brokers, load.credentials)
   return await withThreads(load, signal, async (counts, signal) => {
     await firstMessage(counts, signal)
     await setTimeout(warmUpMs, undefined, { signal })

@@ -91,19 +91,19 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
       flags,
       left === 0
         ? `broker ${label} is empty`
-        : `the controller moves them, a few at a time; see ${commandLine('cluster status', config.brokerAddrs)}`
+        : `the controller moves them, a few at a time; see ${commandLine('cluster status', config)}`
     )
     return
   }
   await waitUntilNone(async () => await admin.drain(nodeId, true), {
     ...flags,
     timeoutMs: cluster.timeoutMs,
-    brokers: config.brokerAddrs
+    targetFlags: config.targetFlags
   })
   printResult(
     flags,
     `broker ${label} is empty: it can be stopped, and then removed with: ${
-      commandLine(`cluster remove ${wordFor(nodeId, status)}`, config.brokerAddrs)
+      commandLine(`cluster remove ${wordFor(nodeId, status)}`, config)
     }`
   )
 }
@@ -153,7 +153,7 @@ export async function transferLeader (
   if (!replicas.includes(nodeId)) {
     throw new CliError(
       `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
-        commandLine(`cluster move ${topic} ${partition} --to …`, config.brokerAddrs)
+        commandLine(`cluster move ${topic} ${partition} --to …`, config)
       }`,
       exitCode.rejected
     )
@@ -239,13 +239,13 @@ async function execute (
   if (moves.length === 0) return
   await admin.reassign(moves, resizes)
   if (flags.wait !== true) {
-    return printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config.brokerAddrs)}`)
+    return printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config)}`)
   }
   const wanted = new Set(moves.map(labelOf))
   await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, {
     ...flags,
     timeoutMs: cluster.timeoutMs,
-    brokers: config.brokerAddrs
+    targetFlags: config.targetFlags
   }, moves.length)
   printResult(flags, `moved ${plural(moves.length, 'partition')}`)
 }

@@ -5,15 +5,14 @@ import { parseDuration } from '../../base/text/units.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { type Progress, showProgress } from '../terminal/progress.ts'
-import { commandLine } from '../command-line.ts'
+import { commandLine, type TargetFlags } from '../command-line.ts'
 
 const pollMs = 500
 
-export interface WaitOptions {
+export interface WaitOptions extends TargetFlags {
   readonly waitTimeout: string
   /** The time within which a broker must respond to each poll. */
   readonly timeoutMs: number
-  readonly brokers: readonly string[]
 }
 
 /**
@@ -24,7 +23,7 @@ export interface WaitOptions {
  */
 export async function waitUntilNone (
   left: () => Promise<number>,
-  { waitTimeout, timeoutMs, brokers }: WaitOptions,
+  { waitTimeout, timeoutMs, targetFlags }: WaitOptions,
   total = 0
 ): Promise<void> {
   const waitMs = parseDuration(waitTimeout)
@@ -46,7 +45,7 @@ export async function waitUntilNone (
       if (systemClock.monotonicMs() > deadlineMs) {
         throw new CliError(
           `${count} of ${total} are still moving after ${waitTimeout}; the cluster continues to move them; see ${
-            commandLine('cluster status', brokers)
+            commandLine('cluster status', { targetFlags })
           }`,
           exitCode.timedOut
         )

@@ -18,7 +18,7 @@ export function completionScript (program: Command, shell: Shell): string {
 const scripts: Readonly<Record<Shell, (places: readonly Place[], valued: readonly string[]) => string>> = {
   bash: (places, valued) => `# Completes ringmq in bash.
 _ringmq () {
-  local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD - 1]} command= broker= words= flags= i
+  local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD - 1]} command= target= flag words= flags= i
   # Bash takes the = of --flag=value for a word.
   if [[ $current == = ]]; then current=
   elif [[ $previous == = ]]; then previous=\${COMP_WORDS[COMP_CWORD - 2]}; fi
@@ -33,10 +33,15 @@ _ringmq () {
   COMPREPLY=()
   case $previous in
     --topic)
-      [[ $COMP_LINE =~ --broker[=\\ ]+([^\\ ]+) ]] && broker=--broker=\${BASH_REMATCH[1]}
-      COMPREPLY=($(compgen -W "$("\${COMP_WORDS[0]}" ${listTopics} $broker ${toTopicNames})" -- "$current"))
+      for flag in ${targetFlags.join(' ')}; do
+        [[ $COMP_LINE =~ $flag[=\\ ]+([^\\ ]+) ]] && target+=" $flag=\${BASH_REMATCH[1]}"
+      done
+      COMPREPLY=($(compgen -W "$("\${COMP_WORDS[0]}" ${listTopics} $target ${toNames})" -- "$current"))
       return ;;
-    ${valued.filter(flag => flag !== '--topic').join('|')}) return ;;
+    --profile)
+      COMPREPLY=($(compgen -W "$("\${COMP_WORDS[0]}" ${listProfiles} ${toNames})" -- "$current"))
+      return ;;
+    ${valued.filter(takesFile).join('|')}) return ;;
   esac
   case $command in
 ${
@@ -52,8 +57,8 @@ complete -o default -F _ringmq ringmq`,
   zsh: (places, valued) => `#compdef ringmq
 # Completes ringmq in zsh.
 _ringmq () {
-  local command= broker= flag=$words[CURRENT-1] i
-  local -a found flags
+  local command= flag=$words[CURRENT-1] i
+  local -a found flags target
   for ((i = 2; i < CURRENT; i++)); do
     case $words[i] in
       ${valued.join('|')}) ((i++)) ;;
@@ -66,11 +71,17 @@ _ringmq () {
   fi
   case $flag in
     --topic)
-      [[ "$words" =~ '--broker[= ]+([^ ]+)' ]] && broker=--broker=$match[1]
-      found=(\${(f)"$($words[1] ${listTopics} $broker ${toTopicNames})"})
+      for flag in ${targetFlags.join(' ')}; do
+        [[ "$words" =~ "$flag"'[= ]+([^ ]+)' ]] && target+=($flag=$match[1])
+      done
+      found=(\${(f)"$($words[1] ${listTopics} $target ${toNames})"})
       compadd -a found
       return ;;
-    ${valued.filter(flag => flag !== '--topic').join('|')}) _files; return ;;
+    --profile)
+      found=(\${(f)"$($words[1] ${listProfiles} ${toNames})"})
+      compadd -a found || _files
+      return ;;
+    ${valued.filter(takesFile).join('|')}) _files; return ;;
   esac
   case $command in
 ${
@@ -101,7 +112,12 @@ function __ringmq_at
 end
 function __ringmq_topics
   set -l words (commandline -opc)
-  $words[1] ${listTopics} (string replace -rf -- '.*--broker[= ](\\S+).*' '--broker=$1' "$words") ${toTopicNames}
+  set -l target (string match -ra -- '(?:${targetFlags.join('|')})[= ]\\S+' "$words" | string replace -- ' ' =)
+  $words[1] ${listTopics} $target ${toNames}
+end
+function __ringmq_profiles
+  set -l words (commandline -opc)
+  $words[1] ${listProfiles} ${toNames}
 end
 ${
   places.flatMap(({ command, words, flags }) => {
@@ -109,18 +125,28 @@ ${
     return [
       ...words.map(({ text, about }) => `${start} -f -a ${text} -d ${quoted(about, "\\'")}`),
       ...flags.map(({ text, about, hasValue }) =>
-        `${start} -l ${text.slice(2)} -d ${quoted(about, "\\'")}${
-          text === '--topic' ? " -x -a '(__ringmq_topics)'" : hasValue ? ' -r' : ''
-        }`
+        `${start} -l ${text.slice(2)} -d ${quoted(about, "\\'")}${fishValues[text] ?? (hasValue ? ' -r' : '')}`
       )
     ]
   }).join('\n')
 }`
 }
 
-/** A reachable cluster responds within a second, so completion waits no longer. */
-const listTopics = 'list-topics --json --timeout 1s'
-const toTopicNames = '2> /dev/null | sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
+const fishValues: Readonly<Record<string, string>> = {
+  '--topic': " -x -a '(__ringmq_topics)'",
+  '--profile': " -r -a '(__ringmq_profiles)'"
+}
+const takesFile = (flag: string): boolean => flag !== '--topic' && flag !== '--profile'
+
+/** The flags that say which cluster has the topics. */
+const targetFlags = ['--broker', '--profile', '--command-config']
+/**
+ * A reachable cluster responds within a second, so completion waits no longer. Without the terminal as its stdin, the
+ * command never prompts for a password.
+ */
+const listTopics = 'list-topics --json --timeout 1s < /dev/null'
+const listProfiles = 'profile list --json'
+const toNames = '2> /dev/null | sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
 
 const texts = (words: readonly Word[]): string => words.map(({ text }) => text).join(' ')
 const described = (words: readonly Word[]): string =>

@@ -131,7 +131,7 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
   if (isMore) {
     printNote(
       `there are more; see them with --count N, or the totals with: ${
-        commandLine(`delay stats --topic ${shellWord(topic)}`, session.config.brokerAddrs)
+        commandLine(`delay stats --topic ${shellWord(topic)}`, session.config)
       }`
     )
   }
@@ -160,7 +160,7 @@ export async function countDelayed (session: Session, { json }: DelayFlags): Pro
   else if (totals.length === 0) {
     printLine(
       `there are no delayed messages yet; send one with: ${
-        commandLine('delay send --topic NAME --message TEXT --after 10s', session.config.brokerAddrs)
+        commandLine('delay send --topic NAME --message TEXT --after 10s', session.config)
       }`
     )
   } else console.log(topicsAsText(totals, nowMs))

@@ -124,7 +124,7 @@ function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly R
   const wanted = [topic === undefined ? '' : ` of ${topic}`, group === undefined ? '' : ` for group ${group}`].join('')
   if (found.length === 0) {
     throw new CliError(
-      `there are no dead letters${wanted}; list them with: ${commandLine('dlq list', config.brokerAddrs)}`,
+      `there are no dead letters${wanted}; list them with: ${commandLine('dlq list', config)}`,
       exitCode.notFound
     )
   }

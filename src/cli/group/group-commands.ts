@@ -50,7 +50,7 @@ export async function listGroups ({ config, cluster }: Session, { state = [], js
   if (groups.length > 0) return console.log(groupsAsText(groups))
   printLine(
     wanted.length > 0
-      ? `no group is in this state; see all: ${commandLine('group list', config.brokerAddrs)}`
+      ? `no group is in this state; see all: ${commandLine('group list', config)}`
       : 'no groups yet; a group begins with its first consumer'
   )
 }
@@ -145,7 +145,7 @@ async function partitionsToReset (
     if (topic === undefined) {
       if (skipsGone) continue
       throw new CliError(
-        `there is no topic ${name}; list the topics: ${commandLine('list-topics', config.brokerAddrs)}`,
+        `there is no topic ${name}; list the topics: ${commandLine('list-topics', config)}`,
         exitCode.notFound
       )
     }
@@ -209,7 +209,7 @@ async function deleteOffsets (
   if (offsets.length === 0) {
     throw new CliError(
       `group ${name} has no committed offsets of ${topics}; see ${
-        commandLine(`group describe --group ${shellWord(name)}`, session.config.brokerAddrs)
+        commandLine(`group describe --group ${shellWord(name)}`, session.config)
       }`,
       exitCode.notFound
     )
@@ -250,7 +250,7 @@ async function findGroup ({ config }: Session, admin: GroupAdmin, name: string):
   if (group !== undefined) return group
   const others = (await admin.list()).map(({ id }) => id)
   throw new CliError(
-    `there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config.brokerAddrs)}`,
+    `there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config)}`,
     exitCode.notFound
   )
 }
@@ -269,7 +269,7 @@ function requireNoMembers (session: Session, { id, state, members }: Group, purp
 
 const stopFirst = ({ config }: Session, name: string, purpose: string): string =>
   `stop its consumers first to ${purpose} (a killed consumer is a member until its session expires); see ${
-    commandLine(`group describe --group ${shellWord(name)}`, config.brokerAddrs)
+    commandLine(`group describe --group ${shellWord(name)}`, config)
   }`
 
 /** The errors with which brokers reject an operation that requires an empty group. */

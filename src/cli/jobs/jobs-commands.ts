@@ -9,7 +9,7 @@ import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject, spanAsText } from '../terminal/times.ts'
-import { commandLine, shellWord } from '../command-line.ts'
+import { commandLine, shellWord, type TargetFlags } from '../command-line.ts'
 
 const defaultCount = 20
 /** The maximum number of jobs that are listed per state, which is the limit of one response. */
@@ -25,22 +25,22 @@ export async function countJobs (
 ): Promise<void> {
   if (name !== undefined) checkTubes([name])
   const client = new JobClient(cluster)
-  const tubes = name === undefined ? await client.tubes() : [await findTube(client, config.brokerAddrs, name)]
+  const tubes = name === undefined ? await client.tubes() : [await findTube(client, config, name)]
   if (json === true) printJson(name === undefined ? tubes.map(tubeAsJson) : tubeAsJson(tubes[0]!))
   else if (tubes.length === 0) {
-    printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config.brokerAddrs)}`)
+    printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config)}`)
   } else console.log(tubesAsText(tubes, systemClock.wallMs()))
 }
 
-async function findTube (client: JobClient, brokers: readonly string[], name: string): Promise<TubeCounts> {
+async function findTube (client: JobClient, target: TargetFlags, name: string): Promise<TubeCounts> {
   const [tube] = await client.tubes(name)
-  return tube ?? await throwUnknownTube(client, brokers, name)
+  return tube ?? await throwUnknownTube(client, target, name)
 }
 
-async function throwUnknownTube (client: JobClient, brokers: readonly string[], name: string): Promise<never> {
+async function throwUnknownTube (client: JobClient, target: TargetFlags, name: string): Promise<never> {
   const others = (await client.tubes()).map(({ name }) => name)
   throw new CliError(
-    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', brokers)}`,
+    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', target)}`,
     exitCode.notFound
   )
 }
@@ -83,7 +83,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   for (const name of names) {
     // Limit the kick to buried jobs. If none is buried, the broker kicks delayed jobs, as beanstalkd does, and they
     // would run too early.
-    const { buried } = await findTube(client, config.brokerAddrs, name)
+    const { buried } = await findTube(client, config, name)
     const limit = config.count < 0 ? buried : Math.min(buried, config.count)
     kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
   }
@@ -163,13 +163,13 @@ export async function pauseTube (
   checkTubes([name])
   const pauseMs = parseJobSpan('duration', duration)
   const client = new JobClient(cluster)
-  if (!await client.pause(name, pauseMs)) await throwUnknownTube(client, config.brokerAddrs, name)
+  if (!await client.pause(name, pauseMs)) await throwUnknownTube(client, config, name)
   if (json === true) printJson({ tube: name, pauseLeftMs: pauseMs })
   else if (pauseMs === 0) printLine(`tube ${name} is not paused`)
   else {
     printLine(
       `tube ${name} is paused until ${pauseAsText(pauseMs, systemClock.wallMs())}; end this with: ${
-        commandLine(`jobs pause ${shellWord(name)} 0`, config.brokerAddrs)
+        commandLine(`jobs pause ${shellWord(name)} 0`, config)
       }`
     )
   }

@@ -56,7 +56,7 @@ export async function reserveJobs (
       else if (!json) {
         printNote(
           `when this is done: ${
-            commandLine(`jobs delete ${jobs.map(({ id }) => id).join(' ')} --token ${token}`, config.brokerAddrs)
+            commandLine(`jobs delete ${jobs.map(({ id }) => id).join(' ')} --token ${token}`, config)
           }`
         )
       }

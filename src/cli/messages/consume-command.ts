@@ -79,14 +79,12 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   if (heldCount > 0) {
     printNote(
       `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${
-        commandLine(`transactions list --topic ${name}`, config.brokerAddrs)
+        commandLine(`transactions list --topic ${name}`, config)
       }`
     )
   } else if (count === 0 && flags.follow !== true && process.stderr.isTTY) {
     printNote(
-      `no messages in ${name} from that position on; see ${
-        commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)
-      }`
+      `no messages in ${name} from that position on; see ${commandLine(`describe-topic --topic ${name}`, config)}`
     )
   }
 }

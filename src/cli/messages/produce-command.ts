@@ -1,7 +1,6 @@
 /** `produce` sends one text N times, or each line of a file or of stdin as a message, byte for byte. */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
-import type { ClientConfig } from '../../base/config/client-config.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
@@ -89,7 +88,7 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
 function describe (
   error: unknown,
   { bytesMax }: TopicWriter,
-  config: ClientConfig,
+  config: Session['config'],
   isLines: boolean
 ): { readonly text: string, readonly code: number } {
   if (!(error instanceof MessageTooLargeError)) return describeFailure(error, placeOf(config))

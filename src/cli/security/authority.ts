@@ -4,9 +4,9 @@
  */
 import 'reflect-metadata'
 import { createPrivateKey, KeyObject, randomBytes, subtle, type webcrypto, X509Certificate } from 'node:crypto'
-import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
 import { systemClock } from '../../base/clock.ts'
+import { canonicalIp } from '../ip-address.ts'
 
 /** A certificate and its private key (PKCS #8), both as PEM text. */
 export interface Identity {
@@ -69,7 +69,10 @@ export class Authority {
   async issue ({ commonName, hosts, validMs }: CertificateRequest): Promise<Identity> {
     const keys = await newKeys()
     const { serverAuth, clientAuth } = x509.ExtendedKeyUsage
-    const names = hosts?.map(value => ({ type: isIP(value) === 0 ? 'dns' as const : 'ip' as const, value }))
+    const names = hosts?.map(value => ({
+      type: canonicalIp(value) === undefined ? 'dns' as const : 'ip' as const,
+      value
+    }))
     const certificate = await x509.X509CertificateGenerator.create({
       subject: nameOf(commonName),
       issuer: this.#certificate.subjectName,

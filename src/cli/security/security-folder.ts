@@ -2,11 +2,19 @@
  * The folder that `ringmq security init` writes. Its subfolder `broker` is the part that brokers get: it has neither
  * the CA's key nor the administrator's password.
  */
-import { createHash, createHmac, pbkdf2Sync, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { formatAddress, type HostPort, parseAddress } from '../../base/address.ts'
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
+import { scramMechanisms } from '../../sasl/mechanisms.ts'
+import { formatVerifier, makeVerifier } from '../../sasl/scram-keys.ts'
+import { adminUser } from '../../security/caller.ts'
+import { CliError } from '../failure.ts'
+import { createFiles, readText, replaceFiles } from '../secret-files.ts'
 import { Authority, dayMs, type Identity } from './authority.ts'
-import { createFiles } from './folder-files.ts'
+import { parseHosts } from './certificate-hosts.ts'
+import { newClusterSecret } from './secret-rotation.ts'
 
 /** Returns the paths of the files in a security folder. */
 export const securityPaths = (dir: string) => ({
@@ -15,6 +23,9 @@ export const securityPaths = (dir: string) => ({
   clientProperties: join(dir, 'client.properties'),
   profile: join(dir, 'profile.yaml'),
   adminPassword: join(dir, 'admin.password'),
+  /** Exists only while the cluster secret is being rotated. */
+  nextSecret: join(dir, 'next.secret'),
+  clients: join(dir, 'clients'),
   brokerDir: join(dir, 'broker'),
   brokerCa: join(dir, 'broker', 'ca.pem'),
   brokerCert: join(dir, 'broker', 'cert.pem'),
@@ -24,7 +35,6 @@ export const securityPaths = (dir: string) => ({
   crl: join(dir, 'broker', 'crl.pem')
 })
 
-const brokerValidMs = 730 * dayMs
 /** A broker advertises a loopback address by default, and probes use one too. */
 const loopbackHosts = ['localhost', '127.0.0.1', '::1']
 
@@ -32,45 +42,78 @@ const loopbackHosts = ['localhost', '127.0.0.1', '::1']
  * Writes a CA, the brokers' files and the administrator's credentials.
  *
  * @param hosts  the names by which clients reach the brokers, each as HOST or HOST:PORT
- * @throws CliError  one of the files exists; nothing was written
+ * @throws CliError  a host is invalid, or one of the files exists; nothing was written
  */
 export async function initSecurity (dir: string, hosts: readonly string[]): Promise<void> {
-  const addresses = hosts.map(host => parseAddress(host) ?? { host, port: 9092 })
+  const addresses = parseHosts(hosts)
+  const concrete = addresses.filter(({ host }) => !host.startsWith('*'))
+  const brokers = concrete.length > 0 ? concrete : parseHosts(['localhost'])
   const paths = securityPaths(dir)
   const authority = await Authority.create()
   const ca = authority.identity
   const broker = await issueForBrokers(authority, addresses.map(({ host }) => host))
-  const password = randomBytes(24).toString('base64url')
+  const password = newPassword()
   createFiles([
     { path: paths.caKey, text: ca.key },
     { path: paths.ca, text: ca.cert, isPublic: true },
     { path: paths.adminPassword, text: `${password}\n` },
-    { path: paths.clientProperties, text: clientProperties(addresses, ca.cert, password) },
-    { path: paths.profile, text: profile(addresses) },
+    { path: paths.clientProperties, text: clientProperties(brokers, ca.cert, password) },
+    { path: paths.profile, text: profile(brokers) },
     { path: paths.brokerCa, text: ca.cert, isPublic: true },
     { path: paths.brokerCert, text: broker.cert, isPublic: true },
     { path: paths.brokerKey, text: broker.key },
-    { path: paths.clusterSecret, text: `${randomBytes(32).toString('base64')}\n` },
-    { path: paths.adminScram, text: verifiers(password) }
-  ], 'name another folder')
+    { path: paths.clusterSecret, text: `${newClusterSecret()}\n` },
+    { path: paths.adminScram, text: await verifiers(password) }
+  ], 'name another folder, or use security renew to change the hosts')
 }
 
-async function issueForBrokers (authority: Authority, hosts: readonly string[]): Promise<Identity> {
-  return await authority.issue({
-    commonName: 'RingMQ broker',
-    hosts: [...new Set([...hosts, ...loopbackHosts])],
-    validMs: brokerValidMs
-  })
+/** Issues the certificate that all brokers share. Apple's systems reject one that is valid for more than 825 days. */
+export async function issueForBrokers (
+  authority: Authority,
+  hosts: readonly string[],
+  validMs = 730 * dayMs
+): Promise<Identity> {
+  const all = [...new Set([...hosts, ...loopbackHosts])]
+  return await authority.issue({ commonName: 'RingMQ broker', hosts: all, validMs })
 }
 
-function verifiers (password: string): string {
-  return [256, 512].map(bits => {
-    const [hash, salt] = [`sha${bits}`, randomBytes(24)]
-    const salted = pbkdf2Sync(password, salt, 4096, bits / 8, hash)
-    const keyed = (text: string): Buffer => createHmac(hash, salted).update(text).digest()
-    const storedKey = createHash(hash).update(keyed('Client Key')).digest('base64')
-    return `SCRAM-SHA-${bits}$4096:${salt.toString('base64')}$${storedKey}:${keyed('Server Key').toString('base64')}\n`
-  }).join('')
+/** @throws CliError  the folder has no usable CA */
+export function openAuthority (dir: string): Authority {
+  const { ca, caKey } = securityPaths(dir)
+  if (!existsSync(caKey)) throw new CliError(`there is no ${caKey}; name the folder that security init wrote`)
+  const identity = { cert: readText(ca, "the CA's certificate"), key: readText(caKey, "the CA's key") }
+  let authority: Authority
+  try {
+    authority = new Authority(identity)
+  } catch (error) {
+    throw new CliError(`${ca} and ${caKey} are not a CA from security init: ${(error as Error).message}`)
+  }
+  if (authority.expiresMs > systemClock.wallMs()) return authority
+  throw new CliError(`the CA in ${ca} has expired; make a new one with security init in another folder`)
+}
+
+/** Gives the administrator a new password in all files that depend on it. */
+export async function resetAdminPassword (dir: string): Promise<void> {
+  const { adminScram, adminPassword, clientProperties } = securityPaths(dir)
+  if (!existsSync(adminScram)) throw new CliError(`there is no ${adminScram}; name the folder that security init wrote`)
+  const password = newPassword()
+  const properties = [clientProperties].filter(existsSync).map(path => ({
+    path,
+    text: readText(path, "Kafka's properties").replace(/(?<=username="admin"\s+password=")[^"]*/, password)
+  }))
+  replaceFiles([
+    { path: adminPassword, text: `${password}\n` },
+    ...properties,
+    { path: adminScram, text: await verifiers(password) }
+  ])
+}
+
+/** Hex digits need no escaping in any client's configuration, and never look like a flag. */
+const newPassword = (): string => randomBytes(20).toString('hex')
+
+async function verifiers (password: string): Promise<string> {
+  const lines = scramMechanisms.map(async name => `${formatVerifier(name, await makeVerifier(name, password))}\n`)
+  return (await Promise.all(lines)).join('')
 }
 
 /** The CA is in the file, because Kafka's tools resolve a relative path from the working folder. */
@@ -82,20 +125,20 @@ const clientProperties = (
 bootstrap.servers=${brokers.map(formatAddress).join(',')}
 security.protocol=SASL_SSL
 sasl.mechanism=SCRAM-SHA-256
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\
-  username="admin" password="${password}";
+sasl.jaas.config=${loginModule} required username="${adminUser}" password="${password}";
 ssl.truststore.type=PEM
 ssl.truststore.certificates=${ca.trim().replaceAll('\n', '\\n\\\n  ')}
 `
 
+const loginModule = 'org.apache.kafka.common.security.scram.ScramLoginModule'
+
 const profile = (
   brokers: readonly HostPort[]
 ): string => `# The administrator's profile for the ringmq command (--profile). Paths are relative to this file.
-brokers: ${JSON.stringify(brokers.map(formatAddress))}
+broker_addrs: ${JSON.stringify(brokers.map(formatAddress))}
 tls:
   ca_file: ca.pem
 sasl:
-  mechanism: SCRAM-SHA-256
-  username: admin
+  username: ${adminUser}
   password_file: admin.password
 `

@@ -42,6 +42,9 @@ export function reject (flag: string, text: string, allowed: string): never {
   throw new CliError(`${flag}: ${JSON.stringify(text)} is not allowed; allowed: ${allowed}`, exitCode.usage)
 }
 
+/** Formats the UTC date of a time: `2026-12-31`. */
+export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
+
 const units = [['d', 86_400_000], ['h', 3_600_000], ['m', 60_000], ['s', 1000]] as const
 
 /** Formats a duration, rounded to its two largest units: `40d`, `1h 59m`, `3s`, `250ms`. */

@@ -106,7 +106,7 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
     )
   }
   if (topics.length === 0) {
-    console.log(`no topics yet; make one with: ${commandLine('create-topic --topic NAME', config.brokerAddrs)}`)
+    console.log(`no topics yet; make one with: ${commandLine('create-topic --topic NAME', config)}`)
   } else {
     const table = new Table(['topic', 'partitions', 'replicas', 'id'])
     for (const { name, partitions, id } of topics) {

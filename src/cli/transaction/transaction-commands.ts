@@ -106,7 +106,7 @@ function abortProblem (before: TransactionInfo, after: TransactionInfo | undefin
 const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>
   `${plural(countPartitions(topics), 'partition')} still ${
     countPartitions(topics) === 1 ? 'has' : 'have'
-  } to write the marker: check for missing leaders with ${commandLine('cluster status', config.brokerAddrs)}`
+  } to write the marker: check for missing leaders with ${commandLine('cluster status', config)}`
 
 async function findTransaction ({ config }: Session, admin: TransactionAdmin, id: string): Promise<TransactionInfo> {
   const transaction = await admin.find(id)
@@ -114,7 +114,7 @@ async function findTransaction ({ config }: Session, admin: TransactionAdmin, id
   const others = (await admin.list([])).map(({ id }) => id)
   throw new CliError(
     `there is no transactional id ${shellWord(id)}${suggestion(id, others)}; see ${
-      commandLine('transactions list --all', config.brokerAddrs)
+      commandLine('transactions list --all', config)
     }`,
     exitCode.notFound
   )

@@ -23,6 +23,8 @@ export const securityStatus = defineApi({
     appliedOffset: int64().or(-1),
     /** The certificates in use. `file` is the name of the file that holds one. */
     certificates: array({ file: string(), subject: string(), expiresMs: int64() }).or([]),
+    /** The fingerprints of the cluster secrets that the broker accepts. It uses the first. */
+    secrets: array(string()).or([]),
     /** What the mode `migrate` has tolerated since the broker started: first the open connections, then the newest. */
     findings: array({
       /** `plaintext-link`, `plaintext-client`, `anonymous-client` or `would-deny`. */

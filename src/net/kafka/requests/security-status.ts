@@ -5,6 +5,7 @@ import type { RequestOf } from '../../../protocol/api.ts'
 import type { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import { sumFindings } from '../../../security/audit-findings.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'
+import { secretFingerprint } from '../../../security/secret-fingerprint.ts'
 import type { SecurityReported } from '../../gateway/security-report.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
@@ -69,7 +70,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
     }
     const reports = replies as readonly SecurityReported[]
-    const { tls } = security?.files.current ?? {}
+    const { tls, clusterSecrets } = security?.files.current ?? {}
     return {
       errorCode: ErrorCode.NONE,
       nodeId: broker.nodeId,
@@ -77,6 +78,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       featureLevel: context.metadata.cluster.featureLevel,
       appliedOffset: Math.min(...reports.map(({ appliedOffset }) => appliedOffset)),
       certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
+      secrets: clusterSecrets?.map(secretFingerprint),
       ...sumFindings(reports, findingsMax),
       auditLost: security?.auditLost()
     }

@@ -1,8 +1,20 @@
 /** Reads and writes files that hold keys and passwords. A crash never leaves one of them half written. */
-import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { isUtf8 } from 'node:buffer'
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { dirname } from 'node:path'
-import { decodeText } from '../../base/text/text-encoding.ts'
-import { CliError } from '../failure.ts'
+import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
+import { CliError, exitCode } from './failure.ts'
 
 export interface NewFile {
   readonly path: string
@@ -11,14 +23,49 @@ export interface NewFile {
   readonly isPublic?: boolean
 }
 
-/** @param what  names the file's content in an error message */
-export function readText (path: string, what: string): string {
+/** Keys, passwords and profiles are small. The limit stops a wrong path before it fills the memory. */
+const fileBytesMax = 4 * 2 ** 20
+
+/**
+ * @param path  a file, or 0 for stdin
+ * @param what  names the file's content in an error message
+ */
+export function readText (path: string | 0, what: string, { mayBeLatin1 = false } = {}): string {
   try {
-    return decodeText(readFileSync(path))
+    const bytes = readBounded(path)
+    const isLatin1 = mayBeLatin1 && markedEncoding(bytes) === undefined && !isUtf8(bytes)
+    return decodeText(isLatin1 ? Buffer.from(bytes.toString('latin1')) : bytes)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    throw new CliError(`cannot read ${what} ${path}: ${code === 'ENOENT' ? 'there is no such file' : message}`)
+    const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message
+    throw new CliError(`cannot read ${what} from ${path === 0 ? 'stdin' : path}: ${reason}`)
   }
+}
+
+/** Reads until the end, because a pipe such as `<(vault read …)` has no size. */
+function readBounded (path: string | 0): Buffer {
+  const descriptor = path === 0 ? 0 : openSync(path, 'r')
+  try {
+    const buffer = Buffer.allocUnsafeSlow(fileBytesMax + 1)
+    for (let end = 0; end < buffer.length;) {
+      const bytes = readSync(descriptor, buffer, end, buffer.length - end, null)
+      if (bytes === 0) return buffer.subarray(0, end)
+      end += bytes
+    }
+    throw new Error('it is larger than 4 MiB')
+  } finally {
+    if (path !== 0) closeSync(descriptor)
+  }
+}
+
+/** Reads a password or token: the only line of a file. Spaces are part of it, but line endings are not. */
+export function readSecret (path: string | 0, what: string): string {
+  const lines = readText(path, `the ${what}`).split('\n').filter(line => line.trim() !== '')
+  if (lines.length === 1) return lines[0]!
+  throw new CliError(
+    `${path === 0 ? 'stdin' : path} must have the ${what} as its only line, but has ${lines.length} lines`,
+    exitCode.usage
+  )
 }
 
 /**

@@ -1,0 +1,146 @@
+/** Implements `acl grant`, `revoke`, `list` and `why`. */
+import { anyPrincipal, Operation, ResourceType, wildcard } from '../../base/domain/acl.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { type AclFilter, decodeAcl } from '../../client/admin/acls.ts'
+import { SecurityAdmin } from '../../client/admin/security-admin.ts'
+import { requestExtension } from '../../client/cluster/extension-apis.ts'
+import { check } from '../../client/errors/broker-error.ts'
+import { explainAccess } from '../../protocol/apis/explain-access.ts'
+import { userNameProblem } from '../../security/caller.ts'
+import type { Session } from '../client-session.ts'
+import { commandLine, shellWord } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { identify, securityFeature } from '../security/own-apis.ts'
+import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import {
+  type AclFlags,
+  aclsIn,
+  flagsOf,
+  hostIn,
+  keyOf,
+  patternsIn,
+  principalIn,
+  requirePrincipal,
+  type WholeAcl
+} from './acl-flags.ts'
+import { aclsAsText, resourceAsText, sorted } from './acl-view.ts'
+import { sharedAcls } from './roles.ts'
+
+export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {
+  const principal = requirePrincipal(flags)
+  const acls = aclsIn(flags, principal)
+  if (flags.dryRun === true) return printChange(flags, 'would create', acls)
+  const admin = new SecurityAdmin(cluster)
+  await admin.createAcls(acls)
+  printChange(flags, 'created', acls)
+  await noteUnknownUser(admin, principal)
+}
+
+/** ACLs may precede their user, but more often the name is misspelt. */
+async function noteUnknownUser (admin: SecurityAdmin, principal: string): Promise<void> {
+  const name = principal.slice(principal.indexOf(':') + 1)
+  if (userNameProblem(name) !== undefined) return
+  const users = (await admin.listUsers().catch(() => undefined))?.map(({ name }) => name)
+  if (users?.includes(name) === false) printNote(`note: there is no user ${name} yet${suggestion(name, users)}`)
+}
+
+export async function revoke ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
+  const principal = requirePrincipal(flags)
+  const { all, role, operation, deny, host, dryRun } = flags
+  if (all === true && ((role ?? operation ?? deny ?? host) !== undefined || patternsIn(flags).length > 0)) {
+    throw new CliError('--all removes every ACL of the user, so it takes no other selection', exitCode.usage)
+  }
+  const named = all === true ? undefined : aclsIn(flags, principal)
+  const admin = new SecurityAdmin(cluster)
+  const held = await list(admin, { principal })
+  const namedKeys = new Set((named ?? held).map(keyOf))
+  const left = held.filter(acl => acl.permission === 'allow' && !namedKeys.has(keyOf(acl)))
+  const keptKeys = new Set(role === undefined ? [] : sharedAcls(named!, left).map(keyOf))
+  const removed = held.filter(acl => namedKeys.has(keyOf(acl)) && !keptKeys.has(keyOf(acl)))
+  if (removed.length > 0) {
+    if (dryRun !== true) {
+      for (const filter of all === true ? [{ principal }] : removed) await admin.deleteAcls(filter)
+    }
+    printChange(flags, dryRun === true ? 'would remove' : 'removed', removed)
+  }
+  for (const acl of held.filter(acl => keptKeys.has(keyOf(acl)))) {
+    printNote(
+      `note: ${acl.operation} on ${resourceAsText(acl)} stays, because another role of the user may need it; ` +
+        `to remove it: ${commandLine(`acl revoke ${flagsOf(acl)}`, config)}`
+    )
+  }
+  if (removed.length > 0) return
+  const command = commandLine(`acl list --user ${shellWord(flags.user!)}`, config)
+  throw new CliError(`no ACL of ${principal} was removed; see ${command}`, exitCode.notFound)
+}
+
+function printChange (flags: AclFlags, verb: string, acls: readonly WholeAcl[]): void {
+  printResult(flags, `${verb} ${plural(acls.length, 'ACL')}`)
+  if (flags.json === true) printJson(sorted(acls))
+  else console.log(aclsAsText(acls))
+}
+
+const list = async (admin: SecurityAdmin, filter: AclFilter): Promise<WholeAcl[]> =>
+  await admin.listAcls(filter) as WholeAcl[]
+
+/** Lists what applies to a user or a resource, which includes the ACLs for all users and those for prefixes. */
+export async function listAcls ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
+  const admin = new SecurityAdmin(cluster)
+  const principal = principalIn(flags)
+  const filters = patternsIn(flags).map((pattern): AclFilter => ({ ...pattern, patternType: 'match' }))
+  const found = new Map<string, WholeAcl>()
+  for (const filter of filters.length > 0 ? filters : [{}]) {
+    for (const acl of await list(admin, filter)) {
+      if ([principal ?? acl.principal, anyPrincipal].includes(acl.principal)) found.set(keyOf(acl), acl)
+    }
+  }
+  const acls = [...found.values()]
+  if (flags.json === true) printJson(sorted(acls))
+  else if (acls.length > 0) console.log(aclsAsText(acls))
+  else if (principal !== undefined || filters.length > 0) printLine('no ACL applies')
+  else printLine(`no ACLs yet; grant a role with: ${commandLine('acl grant --user NAME --role ROLE', config)}`)
+}
+
+/** Asks a broker for its decision on each operation, and fails if it denies any. */
+export async function why ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
+  const asked = principalIn(flags)
+  const principal = asked ?? (await identify(cluster)).principal
+  const host = hostIn(flags) ?? null
+  const decisions = []
+  for (const acl of aclsIn(flags, principal)) {
+    const { operation, resourceType, resourceName } = acl
+    const request = {
+      principal: asked ?? null,
+      host,
+      resourceType: ResourceType[resourceType],
+      resourceName,
+      operation: Operation[operation]
+    }
+    const response = await requestExtension(await cluster.any(), explainAccess, request, securityFeature)
+    check(response.errorCode, response.errorMessage, { cluster: 'Describe' })
+    const { isAllowed, isSuperUser, isEnforced, acls: [deciding] } = response
+    const by = deciding === undefined ? null : decodeAcl(deciding) as WholeAcl
+    const question = { principal, host: response.host, operation, resourceType, resourceName }
+    decisions.push({ ...question, isAllowed, isSuperUser, isEnforced, acl: by })
+    if (flags.json === true) continue
+    printLine(
+      `${isAllowed ? 'allowed' : 'denied'}: ${operation} on ${
+        resourceAsText(acl)
+      } for ${principal} from ${response.host}`
+    )
+    if (isSuperUser) printLine('  no ACL restricts a super user')
+    else if (by?.permission === 'allow') printLine(`  by the ACL: ${flagsOf(by)}`)
+    else if (by !== null) {
+      printLine(`  a denial overrides all grants; to remove it: ${commandLine(`acl revoke ${flagsOf(by)}`, config)}`)
+    } else {
+      const command = commandLine(`acl grant ${flagsOf({ ...acl, host: wildcard })}`, config)
+      printLine(`  no ACL allows it; to add one: ${command}`)
+    }
+  }
+  if (flags.json === true) printJson(decisions)
+  const denied = decisions.filter(({ isAllowed }) => !isAllowed)
+  if (denied.length === 0) return
+  const tolerated = denied[0]!.isEnforced ? '' : '; in the mode migrate, the broker only logs that'
+  throw new CliError(`${denied.length} of ${plural(decisions.length, 'operation')} denied${tolerated}`, exitCode.denied)
+}

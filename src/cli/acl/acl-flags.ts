@@ -1,0 +1,126 @@
+/** Translates the flags of the `acl` commands into ACLs, and back. */
+import { clusterResource, Operation, tubeResource, wildcard } from '../../base/domain/acl.ts'
+import type { Acl, AclOperation } from '../../client/admin/acls.ts'
+import { principalOf } from '../../security/caller.ts'
+import type { ClientFlags } from '../client-session.ts'
+import { shellWord } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { canonicalIp } from '../ip-address.ts'
+import { reject } from '../terminal/times.ts'
+import { aclsOfRole, clusterPattern, literal, type Pattern, patternOf, type Role } from './roles.ts'
+
+/** `topic` has the names separated by commas. */
+export interface AclFlags extends ClientFlags {
+  readonly user?: string
+  readonly role?: Role
+  readonly operation?: readonly string[]
+  readonly group?: readonly string[]
+  readonly tube?: readonly string[]
+  readonly transactionalId?: readonly string[]
+  readonly cluster?: boolean
+  readonly deadLetterSuffix?: string
+  readonly literal?: boolean
+  readonly host?: string
+  readonly deny?: boolean
+  readonly all?: boolean
+  readonly dryRun?: boolean
+}
+
+export type WholeAcl = { readonly [Field in keyof Acl]-?: NonNullable<Acl[Field]> }
+
+const usage = (message: string): CliError => new CliError(message, exitCode.usage)
+
+/** `--user` takes a principal with or without `User:`. No local name has a colon, so that is unambiguous. */
+export function principalIn ({ user }: AclFlags): string | undefined {
+  if (user === undefined) return undefined
+  const name = user.replace(/^user:/i, '')
+  return name === '' ? reject('--user', user, 'a name such as shop, CN=mailer or oauth:SUBJECT') : principalOf(name)
+}
+
+export function requirePrincipal (flags: AclFlags): string {
+  const principal = principalIn(flags)
+  if (principal === undefined) throw usage('no user named; use --user NAME')
+  return principal
+}
+
+export function hostIn ({ host }: AclFlags): string | undefined {
+  if (host === undefined || host === wildcard) return host
+  return canonicalIp(host) ?? reject('--host', host, 'one IP address; host names and ranges would never match')
+}
+
+function topicsIn ({ topic, literal }: AclFlags): string[] {
+  const allowed = "a topic's name, a prefix such as 'orders-*', or '*'"
+  return topic?.split(',').map(name => name.trim()).map(name =>
+    /^(?:[\w.-]{1,249}\*?|\*)$/.test(name) || (literal === true && name !== '')
+      ? name
+      : reject('--topic', name, allowed)
+  ) ?? []
+}
+
+export function patternsIn (flags: AclFlags): Pattern[] {
+  const { group = [], tube = [], transactionalId = [], cluster } = flags
+  if ([...group, ...tube, ...transactionalId].includes('')) throw usage('the name of a resource is empty')
+  const pattern = flags.literal === true ? literal : patternOf
+  return [
+    ...[...topicsIn(flags), ...tube.map(tubeResource)].map(name => pattern('Topic', name)),
+    ...group.map(name => pattern('Group', name)),
+    ...transactionalId.map(name => pattern('TransactionalId', name)),
+    ...cluster === true ? [clusterPattern] : []
+  ]
+}
+
+const operations = Object.keys(Operation).filter(name => name !== 'Any') as AclOperation[]
+
+export const operationsIn = ({ operation = [] }: AclFlags): AclOperation[] =>
+  operation.flatMap(text => text.split(',')).map(text =>
+    operations.find(name => name.toLowerCase() === text.toLowerCase().replaceAll(/[\s_-]/g, '')) ??
+      reject('--operation', text, operations.join(', '))
+  )
+
+/** Returns the ACLs of `--role`, or those of each `--operation` on each resource. @throws CliError */
+export function aclsIn (flags: AclFlags, principal: string): WholeAcl[] {
+  const { role, deny } = flags
+  const [patterns, operations] = [patternsIn(flags), operationsIn(flags)]
+  if ((role === undefined) === (operations.length === 0)) throw usage('use either --role or --operation')
+  if (role === undefined && patterns.length === 0) {
+    throw usage('no resource named; use --topic, --group, --tube, --transactional-id or --cluster')
+  }
+  const notWithRole = (['deny', 'cluster', 'literal'] as const).find(flag => flags[flag] === true)
+  if (role !== undefined && notWithRole !== undefined) throw usage(`--${notWithRole} needs --operation, not --role`)
+  const acls = role === undefined
+    ? patterns.flatMap(pattern => operations.map(operation => ({ principal, operation, ...pattern })))
+    : aclsOfRole(role, { ...flags, principal, topic: topicsIn(flags) })
+  const shared = { permission: deny === true ? 'deny' : 'allow', host: hostIn(flags) ?? wildcard } as const
+  return [...new Map(acls.map(acl => ({ ...acl, ...shared }) as WholeAcl).map(acl => [keyOf(acl), acl])).values()]
+}
+
+/** Equal ACLs have equal keys, and the keys sort by principal and resource. */
+export const keyOf = (acl: Acl): string =>
+  [acl.principal, acl.resourceType, acl.resourceName, acl.patternType, acl.permission, acl.host, acl.operation].join(
+    '\0'
+  )
+
+/** Returns the kind of a resource as its flag names it, and the name as that flag takes it. */
+export function resourceOf ({ resourceType, resourceName, patternType }: Pattern): { kind: string, name: string } {
+  const tubes = tubeResource('')
+  const isTube = resourceType === 'Topic' && resourceName.startsWith(tubes)
+  const kind = isTube ? 'tube' : resourceType.replace(/\B[A-Z]/g, '-$&').toLowerCase()
+  if (resourceType === 'Cluster' && resourceName === clusterResource) return { kind, name: '' }
+  return { kind, name: resourceName.slice(isTube ? tubes.length : 0) + (patternType === 'prefixed' ? wildcard : '') }
+}
+
+/** Such a name, which Kafka's tools accept, looks like a prefix but is none. */
+export const looksLikePrefix = ({ resourceName, patternType }: Pattern): boolean =>
+  patternType === 'literal' && resourceName !== wildcard && resourceName.endsWith(wildcard)
+
+/** Returns the flags with which `acl grant` and `acl revoke` name this ACL. */
+export function flagsOf (acl: WholeAcl): string {
+  const { kind, name } = resourceOf(acl)
+  return [
+    `--user ${shellWord(acl.principal.replace(/^User:/, ''))} --operation ${acl.operation} --${kind}`,
+    ...name === '' ? [] : [shellWord(name)],
+    ...looksLikePrefix(acl) ? ['--literal'] : [],
+    ...acl.host === wildcard ? [] : [`--host ${acl.host}`],
+    ...acl.permission === 'deny' ? ['--deny'] : []
+  ].join(' ')
+}

@@ -1,0 +1,151 @@
+/** The ACLs that a program needs for a role, such as that of a consumer. */
+import { clusterResource, tubeResource, wildcard } from '../../base/domain/acl.ts'
+import type { Acl, AclOperation } from '../../client/admin/acls.ts'
+import { retryNames, settlementIdOf } from '../../client/retries/retry-names.ts'
+import { checkedPolicy } from '../../client/retries/retry-policy.ts'
+import { generatedIdPrefix } from '../../client/transactions/transactional-id.ts'
+import { userNameProblem } from '../../security/caller.ts'
+import { CliError, exitCode } from '../failure.ts'
+
+export type Role = 'producer' | 'consumer' | 'retrying-consumer' | 'redrive' | 'worker' | 'monitor'
+
+/** The resources that an ACL applies to. */
+export type Pattern = Pick<Required<Acl>, 'resourceType' | 'resourceName' | 'patternType'>
+
+/** The resources of a role. A name that ends with `*` is a prefix, and `*` alone stands for all. */
+export interface RoleResources {
+  readonly principal: string
+  readonly topic?: readonly string[] | undefined
+  readonly group?: readonly string[] | undefined
+  readonly tube?: readonly string[] | undefined
+  readonly transactionalId?: readonly string[] | undefined
+  /** The option of the same name in the program's retry policy. */
+  readonly deadLetterSuffix?: string | undefined
+}
+
+const resourceFlags = {
+  topic: '--topic',
+  group: '--group',
+  tube: '--tube',
+  transactionalId: '--transactional-id',
+  deadLetterSuffix: '--dead-letter-suffix'
+} as const
+type ResourceFlag = keyof typeof resourceFlags
+
+/** For each role, the lists of flags of which it needs one, and the further flags that it accepts. */
+const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: readonly ResourceFlag[] }>> = {
+  producer: { needs: [['topic', 'tube']], accepts: ['transactionalId'] },
+  consumer: { needs: [['topic'], ['group']], accepts: ['transactionalId'] },
+  'retrying-consumer': { needs: [['topic'], ['group']], accepts: ['transactionalId', 'deadLetterSuffix'] },
+  redrive: { needs: [['topic'], ['group']], accepts: ['deadLetterSuffix'] },
+  worker: { needs: [['tube']], accepts: [] },
+  monitor: { needs: [], accepts: [] }
+}
+
+export const clusterPattern: Pattern = {
+  resourceType: 'Cluster',
+  resourceName: clusterResource,
+  patternType: 'literal'
+}
+
+export const literal = (resourceType: Acl['resourceType'], resourceName: string): Pattern => ({
+  resourceType,
+  resourceName,
+  patternType: 'literal'
+})
+
+export const patternOf = (resourceType: Acl['resourceType'], name: string): Pattern =>
+  name !== wildcard && name.endsWith(wildcard)
+    ? { resourceType, resourceName: name.slice(0, -1), patternType: 'prefixed' }
+    : literal(resourceType, name)
+
+/** Each of these lets its holder choose any id that the SDK generates for a group or a user. */
+const generatedIds = (owner: string): Pattern => patternOf('TransactionalId', generatedIdPrefix(owner) + wildcard)
+
+/** @throws CliError  the resources do not fit the role */
+export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
+  checkResources(role, resources)
+  const { principal, topic = [], group = [], tube = [], transactionalId = [], deadLetterSuffix } = resources
+  const allow = (patterns: readonly Pattern[], ...operations: AclOperation[]): Acl[] =>
+    patterns.flatMap(pattern => operations.map(operation => ({ principal, operation, ...pattern })))
+  const onTopic = (name: string, ...operations: AclOperation[]): Acl[] => allow([literal('Topic', name)], ...operations)
+  const topics = topic.map(name => patternOf('Topic', name))
+  const tubes = tube.map(name => patternOf('Topic', tubeResource(name)))
+  const ownIds = transactionalId.map(name => patternOf('TransactionalId', name))
+  const retries = topic.flatMap(topic => group.map(group => retryNames(topic, group, deadLetterSuffix)))
+  // The SDK reads max.message.bytes with DescribeConfigs.
+  const consume = [
+    ...allow(topics, 'Read', 'DescribeConfigs'),
+    ...allow(group.map(name => patternOf('Group', name)), 'Read'),
+    ...allow([...group.filter(isWholeName).map(generatedIds), ...ownIds], 'Write')
+  ]
+  switch (role) {
+    case 'producer': {
+      // The SDK knows the name of a local user, but not the principal of a certificate or a token.
+      const user = principal.slice(principal.indexOf(':') + 1)
+      const ids = topics.length > 0 && userNameProblem(user) === undefined ? [generatedIds(user), ...ownIds] : ownIds
+      return [...allow(topics, 'Write', 'DescribeConfigs'), ...allow([...tubes, ...ids], 'Write')]
+    }
+    case 'consumer':
+      return consume
+    case 'retrying-consumer':
+      // The consumer creates both topics, and raises their size limit for a large failed message.
+      return consume.concat(retries.flatMap(({ retries, deadLetters }) => [
+        ...onTopic(retries, 'Read', 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs'),
+        ...onTopic(deadLetters, 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs')
+      ]))
+    case 'redrive':
+      return retries.flatMap(names => [
+        ...onTopic(names.deadLetters, 'Read', 'Write', 'Delete', 'DescribeConfigs'),
+        ...onTopic(names.retries, 'Write', 'DescribeConfigs', 'AlterConfigs'),
+        ...allow([literal('TransactionalId', settlementIdOf(names))], 'Write')
+      ])
+    case 'worker':
+      return allow(tubes, 'Read', 'Write')
+    case 'monitor':
+      return [
+        ...allow([clusterPattern, literal('Topic', wildcard)], 'Describe', 'DescribeConfigs'),
+        ...allow([literal('Group', wildcard), literal('TransactionalId', wildcard)], 'Describe')
+      ]
+  }
+}
+
+const isWholeName = (name: string): boolean => !name.endsWith(wildcard)
+
+function checkResources (role: Role, resources: RoleResources): void {
+  const { needs, accepts } = usage[role]
+  const reject = (problem: string): never => {
+    throw new CliError(`the role ${role} ${problem}`, exitCode.usage)
+  }
+  const given = (Object.keys(resourceFlags) as ResourceFlag[]).filter(flag => (resources[flag]?.length ?? 0) > 0)
+  const missing = needs.find(flags => !flags.some(flag => given.includes(flag)))
+  if (missing !== undefined) reject(`needs ${missing.map(flag => resourceFlags[flag]).join(' or ')}`)
+  const extra = given.find(flag => !accepts.includes(flag) && !needs.flat().includes(flag))
+  if (extra !== undefined) reject(`takes no ${resourceFlags[extra]}`)
+  const { topic = [], group = [], deadLetterSuffix: topicSuffix } = resources
+  checkedPolicy({ topicSuffix })
+  if (accepts.includes('deadLetterSuffix') && ![...topic, ...group].every(isWholeName)) {
+    reject('needs whole names without *, because the names of its retry topics are derived from them')
+  }
+}
+
+/**
+ * Returns those ACLs of a role that the principal's other roles may still need. For example, a consumer of two topics
+ * has one ACL for its group, which must stay when only one topic is revoked.
+ *
+ * @param left  the principal's ACLs that allow something and are not part of the role
+ */
+export function sharedAcls (ofRole: readonly Acl[], left: readonly Acl[]): Acl[] {
+  const isTopic = ({ resourceType, resourceName }: Acl): boolean =>
+    resourceType === 'Topic' && !resourceName.startsWith(tubeResource(''))
+  const onTopics = left.filter(acl => isTopic(acl) && (acl.operation === 'Read' || acl.operation === 'Write'))
+  const groups = ofRole.filter(({ resourceType, operation }) => resourceType === 'Group' && operation === 'Read')
+  const stillWorks = onTopics.some(({ operation }) => operation === (groups.length > 0 ? 'Read' : 'Write'))
+  return ofRole.filter(acl =>
+    isTopic(acl)
+      ? acl.operation === 'DescribeConfigs' &&
+        onTopics.some(other => other.resourceName === acl.resourceName && other.patternType === acl.patternType)
+      : stillWorks &&
+        (groups.includes(acl) || (acl.resourceType === 'TransactionalId' && acl.patternType === 'prefixed'))
+  )
+}

@@ -1,0 +1,119 @@
+/**
+ * Reads Kafka's client.properties as a profile, with the keys of the Java client or of librdkafka. Keys that concern
+ * neither the brokers' addresses nor security are ignored. As in Kafka, paths are relative to the working folder.
+ */
+import { fileURLToPath } from 'node:url'
+import { expandHome } from '../../base/config/home-path.ts'
+import { brokers, checkValues, ConfigError, setting } from '../../base/config/setting.ts'
+import { saslMechanisms } from '../../sasl/mechanisms.ts'
+import { readText } from '../secret-files.ts'
+import { parseJaasOptions, parseProperties } from './java-properties.ts'
+import type { Profile, Source } from './profile.ts'
+
+const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
+
+/** @throws ConfigError  its message never quotes a secret */
+export function readKafkaProperties (path: string): Profile {
+  const file = new PropertiesFile(path)
+  const protocol = file.protocol()
+  return {
+    label: path,
+    brokers: file.brokers(),
+    isBound: false,
+    tls: protocol.endsWith('SSL') ? file.tls() : undefined,
+    sasl: protocol.startsWith('SASL') ? file.sasl(protocol) : undefined
+  }
+}
+
+class PropertiesFile {
+  readonly #path: string
+  readonly #values: ReadonlyMap<string, string>
+
+  constructor (path: string) {
+    this.#path = path
+    this.#values = parseProperties(readText(path, "Kafka's properties", { mayBeLatin1: true }))
+  }
+
+  protocol (): string {
+    const protocol = this.#get('security.protocol')?.toUpperCase()
+    if (protocol !== undefined) {
+      return protocols.includes(protocol) ? protocol : this.#reject(`security.protocol must be ${protocols.join(', ')}`)
+    }
+    // Kafka would connect without TLS and login, which the author of such a file cannot have meant.
+    const key = this.#values.keys().find(key => /^(?:ssl|sasl)\./.test(key))
+    if (key !== undefined) this.#reject(`${key} has no effect without security.protocol; add SASL_SSL or SSL`)
+    if (!this.#values.has('bootstrap.servers')) this.#reject('it has neither security.protocol nor bootstrap.servers')
+    return 'PLAINTEXT'
+  }
+
+  brokers (): readonly string[] {
+    const value = this.#get('bootstrap.servers')?.replaceAll(/\b\w+:\/\//g, '')
+    if (value === undefined) return []
+    const problems: string[] = []
+    const settings = { list: setting('bootstrap.servers', '', brokers, 'Bootstrap brokers') }
+    const { list } = checkValues(settings, new Map([['list', { value, from: this.#path }]]), problems)
+    if (problems.length > 0) throw new ConfigError(problems)
+    return list
+  }
+
+  tls (): Profile['tls'] {
+    const keystore = this.#store('keystore', 'openssl pkcs12 -in STORE -noenc -out client.pem')
+    return {
+      ca: this.#text('ssl.truststore.certificates') ?? this.#text('ssl.ca.pem') ?? this.#file('ssl.ca.location') ??
+        this.#store('truststore', 'keytool -list -rfc -keystore STORE > ca.pem'),
+      cert: this.#text('ssl.keystore.certificate.chain') ?? this.#file('ssl.certificate.location') ?? keystore,
+      key: this.#text('ssl.keystore.key') ?? this.#file('ssl.key.location') ?? keystore,
+      passphrase: this.#get('ssl.key.password'),
+      checksHost: !['', 'none'].includes(this.#values.get('ssl.endpoint.identification.algorithm') ?? 'https')
+    }
+  }
+
+  sasl (protocol: string): Profile['sasl'] {
+    const named = (this.#get('sasl.mechanism') ?? this.#get('sasl.mechanisms'))?.toUpperCase()
+    const mechanism = saslMechanisms.find(name => name === named) ??
+      this.#reject(`sasl.mechanism must be ${saslMechanisms.join(', ')}`)
+    const allowPlaintext = protocol === 'SASL_PLAINTEXT'
+    if (mechanism === 'OAUTHBEARER') return { mechanism, username: undefined, secret: this.#token(), allowPlaintext }
+    const entry = this.#get('sasl.jaas.config')
+    const options = entry === undefined ? undefined : parseJaasOptions(entry) ??
+      this.#reject('sasl.jaas.config must have the form: MODULE required username="NAME" password="TEXT";')
+    const username = options?.get('username') ?? this.#get('sasl.username') ??
+      this.#reject('sasl.jaas.config names no username; if it has several lines, all but the last must end with \\')
+    const password = options?.get('password') ?? this.#get('sasl.password')
+    return { mechanism, username, secret: password === undefined ? undefined : { text: password }, allowPlaintext }
+  }
+
+  /** The command line requests no tokens from an identity provider, so only a `file:` endpoint gives one. */
+  #token (): Source | undefined {
+    const url = this.#get('sasl.oauthbearer.token.endpoint.url')
+    return url?.startsWith('file:') === true ? { file: fileURLToPath(url) } : undefined
+  }
+
+  #store (name: string, conversion: string): Source | undefined {
+    const file = this.#file(`ssl.${name}.location`)
+    if (file === undefined || this.#get(`ssl.${name}.type`)?.toUpperCase() === 'PEM') return file
+    return this.#reject(`ssl.${name}.type must be PEM; to convert a store, use: ${conversion}`)
+  }
+
+  #text (key: string): Source | undefined {
+    const text = this.#get(key)
+    return text === undefined ? undefined : { text }
+  }
+
+  #file (key: string): Source | undefined {
+    const path = this.#get(key)
+    return path === undefined ? undefined : { file: expandHome(path) }
+  }
+
+  #get (key: string): string | undefined {
+    const value = this.#values.get(key) || undefined
+    if (this.#values.has('config.providers') && /\$\{\w+:/.test(value ?? '')) {
+      this.#reject(`${key} uses a config provider, which only Kafka's tools support; write the value itself`)
+    }
+    return value
+  }
+
+  #reject (problem: string): never {
+    throw new ConfigError([`${this.#path}: ${problem}`])
+  }
+}

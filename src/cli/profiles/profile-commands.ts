@@ -1,0 +1,84 @@
+/** Implements `profile add`, `list` and `remove`, which edit the user's profiles.yaml. */
+import { existsSync } from 'node:fs'
+import { expandHome } from '../../base/config/home-path.ts'
+import type { Given } from '../../base/config/setting.ts'
+import { commandLine } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine } from '../terminal/output.ts'
+import { Table } from '../terminal/table.ts'
+import { reject } from '../terminal/times.ts'
+import {
+  checkedProfile,
+  isProfileName,
+  profilesPath,
+  type ProfileValues,
+  readProfileFile,
+  readSavedProfile,
+  savedProfileNames,
+  saveProfile
+} from './profile-file.ts'
+import { findProfile, noSuchProfile } from './target.ts'
+
+interface AddFlags extends Partial<Omit<ProfileValues, 'brokers'>> {
+  readonly from?: string
+  readonly broker?: readonly string[]
+}
+
+const loginKeys = ['certFile', 'keyFile', 'mechanism', 'username', 'passwordFile', 'tokenFile']
+
+export function addProfile (name: string, { from, broker, ...flags }: AddFlags): void {
+  if (!isProfileName(name)) reject('the name', name, '1 to 64 letters, digits, "_" or "-"')
+  if (savedProfileNames().includes(name)) {
+    throw new CliError(`profile ${name} exists already; first use: ${commandLine(`profile remove ${name}`)}`)
+  }
+  if (from === undefined && broker === undefined) {
+    throw new CliError('no brokers named; use --broker HOST:PORT or --from FILE', exitCode.usage)
+  }
+  // Another identity replaces the whole login, so that the new profile cannot act as the old one by accident.
+  const hasIdentity = (flags.username ?? flags.certFile ?? flags.tokenFile) !== undefined
+  const inherited = Object.entries(from === undefined ? {} : baseProfile(from))
+    .filter(([key, value]) => value !== '' && value !== false && !(hasIdentity && loginKeys.includes(key)))
+  const typed = Object.entries({ ...flags, ...broker === undefined ? {} : { brokers: broker.join(',') } })
+  const given = [...inherited, ...typed].map((
+    [key, value]
+  ): [string, Given] => [key, { value, from: 'the command line' }])
+  const values = checkedProfile(new Map(given), `profile ${name}`, process.cwd())
+  const { caFile, certFile, keyFile, passwordFile } = values
+  const missing = [caFile, certFile, keyFile, passwordFile].find(file => file !== '' && !existsSync(file))
+  if (missing !== undefined) throw new CliError(`there is no file ${missing}`, exitCode.usage)
+  saveProfile(name, values)
+  const flag = name === 'default' ? '' : ` --profile ${name}`
+  printLine(`saved profile ${name} in ${profilesPath()}; try it with: ${commandLine(`whoami${flag}`)}`)
+}
+
+function baseProfile (word: string): ProfileValues {
+  if (word.endsWith('.properties')) {
+    reject('--from', word, "a YAML file; --profile reads Kafka's properties as they are")
+  }
+  const values = isProfileName(word) ? readSavedProfile(word) : readProfileFile(expandHome(word))
+  if (values === undefined) throw noSuchProfile(word)
+  return values
+}
+
+export function listProfiles ({ json }: { readonly json?: boolean }): void {
+  const profiles = savedProfileNames().filter(isProfileName).map(name => {
+    const { brokers, tls, sasl } = findProfile(name)
+    const mechanism = sasl?.mechanism ?? (tls?.cert === undefined ? 'none' : 'certificate')
+    return { name, brokers, tls: tls !== undefined, mechanism, username: sasl?.username ?? null }
+  })
+  if (json === true) return printJson(profiles)
+  if (profiles.length === 0) {
+    return printLine(`no profiles yet; save one with: ${commandLine('profile add NAME --from FILE')}`)
+  }
+  const table = new Table(['profile', 'brokers', 'TLS', 'login', 'user'])
+  for (const { name, brokers, tls, mechanism, username } of profiles) {
+    table.push([name, brokers.join(', '), tls ? 'yes' : 'no', mechanism, username ?? ''])
+  }
+  console.log(table.toString())
+}
+
+export function removeProfile (name: string): void {
+  if (!savedProfileNames().includes(name)) throw noSuchProfile(name)
+  saveProfile(name, undefined)
+  printLine(`removed profile ${name}`)
+}

@@ -1,0 +1,152 @@
+/**
+ * Reads and writes profiles as YAML: a file with one profile, or the user's list of named profiles. They name the files
+ * that hold secrets, and contain none themselves. Paths are relative to the YAML file.
+ */
+import { existsSync, statSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { type ConfigFile, readConfigFile, topLevelKeys, withTopLevelKey } from '../../base/config/config-file.ts'
+import {
+  boolean,
+  brokers,
+  checkValues,
+  ConfigError,
+  type Given,
+  oneOf,
+  path,
+  setting,
+  text,
+  type Values
+} from '../../base/config/setting.ts'
+import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
+import { readText, replaceFiles } from '../secret-files.ts'
+import type { Profile, Source } from './profile.ts'
+
+const file = path('a file')
+const mechanisms = oneOf('', ...saslMechanisms.map(name => name.toLowerCase()))
+
+const settings = {
+  brokers: setting('broker_addrs', '', brokers, 'The only brokers that get the credentials'),
+  tls: setting('tls.enabled', false, boolean, 'Use TLS; any other tls key implies it'),
+  caFile: setting('tls.ca_file', '', file, "The brokers' CA; by default those that Node.js trusts"),
+  certFile: setting('tls.cert_file', '', file, 'Client certificate'),
+  keyFile: setting('tls.key_file', '', file, 'Its private key'),
+  serverName: setting('tls.server_name', '', text('a host name'), "The name in the brokers' certificates"),
+  mechanism: setting('sasl.mechanism', '', mechanisms, 'By default SCRAM-SHA-256, or OAUTHBEARER with a token file'),
+  username: setting('sasl.username', '', text('a user name'), 'User name'),
+  passwordFile: setting('sasl.password_file', '', file, 'Without it: RINGMQ_PASSWORD, or a prompt'),
+  tokenFile: setting('sasl.token_file', '', file, 'Without it: RINGMQ_TOKEN'),
+  allowPlaintext: setting('sasl.allow_plaintext', false, boolean, 'Send a password or token without TLS')
+} as const
+
+/** The keys of a profile, with absolute paths. An empty text stands for a missing key. */
+export type ProfileValues = Values<typeof settings>
+
+/** A name has no dot or slash, so it never looks like a file. */
+export const isProfileName = (word: string): boolean => /^[\w-]{1,64}$/.test(word)
+
+export const profilesPath = (): string =>
+  join(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'ringmq', 'profiles.yaml')
+
+/** Reads a file that has one profile. @throws ConfigError */
+export function readProfileFile (path: string): ProfileValues {
+  const problems: string[] = []
+  const given = readConfigFile({ name: path, text: readText(path, 'the profile') }, settings, problems)
+  return checkedProfile(given, path, dirname(path), problems)
+}
+
+export const savedProfileNames = (): string[] => topLevelKeys(savedFile())
+
+/** Returns undefined if no profile has the name. Mistakes in the values of other profiles do not matter. */
+export function readSavedProfile (name: string): ProfileValues | undefined {
+  const saved = savedFile()
+  if (!topLevelKeys(saved).includes(name)) return undefined
+  const prefixed = Object.entries(settings).map(([id, one]) => [id, { ...one, key: `${name}.${one.key}` }])
+  const problems: string[] = []
+  const given = readConfigFile(saved, Object.fromEntries(prefixed), problems)
+  const own = problems.filter(problem => problem.startsWith(`${name}.`))
+  return checkedProfile(given, `profile ${name} in ${saved.name}`, dirname(saved.name), own)
+}
+
+/** Adds a profile to the user's list, or removes it if `values` is undefined. Comments in the file are kept. */
+export function saveProfile (name: string, values: ProfileValues | undefined): void {
+  const keys = values && Object.fromEntries(
+    Object.entries(settings).map(([id, { key }]) => [key, values[id as keyof ProfileValues]])
+      .filter(([, value]) => value !== '' && value !== false)
+  )
+  replaceFiles([{ path: profilesPath(), text: withTopLevelKey(savedFile(), name, keys) }])
+}
+
+function savedFile (): ConfigFile {
+  const name = profilesPath()
+  if (!existsSync(name)) return { name, text: '' }
+  if (process.platform !== 'win32' && (statSync(name).mode & 0o002) !== 0) {
+    throw new ConfigError([`${name}: other users can change it, and so redirect passwords; use: chmod 600 ${name}`])
+  }
+  return { name, text: readText(name, 'the profiles') }
+}
+
+/**
+ * Validates the keys of a profile.
+ * @param folder  relative paths begin there
+ * @throws ConfigError  lists `problems` and those that it finds
+ */
+export function checkedProfile (
+  given: ReadonlyMap<string, Given>,
+  place: string,
+  folder: string,
+  problems: string[] = []
+): ProfileValues {
+  if (!given.has('brokers')) throw new ConfigError([...problems, `${place}: broker_addrs is missing`])
+  const values = checkValues(settings, given, problems)
+  if (problems.length === 0) {
+    const isOffByKey = given.has('tls') && !values.tls
+    const problem = isOffByKey && usesTls(values)
+      ? 'tls.enabled is false, but other tls keys are set'
+      : conflict(values)
+    if (problem !== undefined) problems.push(`${place}: ${problem}`)
+  }
+  if (problems.length > 0) throw new ConfigError(problems)
+  const absolute = (name: keyof ProfileValues & `${string}File`): object =>
+    values[name] === '' ? {} : { [name]: resolve(folder, values[name]) }
+  const files = ['caFile', 'certFile', 'keyFile', 'passwordFile', 'tokenFile'] as const
+  return Object.assign({}, values, ...files.map(absolute))
+}
+
+const usesTls = ({ tls, caFile, certFile, serverName }: ProfileValues): boolean =>
+  tls || caFile !== '' || certFile !== '' || serverName !== ''
+
+function mechanismOf ({ mechanism, username, passwordFile, tokenFile }: ProfileValues): SaslMechanism | undefined {
+  if (mechanism !== '') return mechanism.toUpperCase() as SaslMechanism
+  return tokenFile !== '' ? 'OAUTHBEARER' : username !== '' || passwordFile !== '' ? 'SCRAM-SHA-256' : undefined
+}
+
+function conflict (values: ProfileValues): string | undefined {
+  const { certFile, keyFile, username, passwordFile, tokenFile, allowPlaintext } = values
+  const mechanism = mechanismOf(values)
+  if ((certFile === '') !== (keyFile === '')) return 'a client certificate needs tls.cert_file and tls.key_file'
+  if (mechanism === undefined) return undefined
+  if (mechanism === 'OAUTHBEARER' ? username !== '' || passwordFile !== '' : tokenFile !== '') {
+    return 'a login has either a user name and a password, or a token'
+  }
+  if (mechanism !== 'OAUTHBEARER' && username === '') return 'sasl.username is missing'
+  if (!mechanism.startsWith('SCRAM') && !usesTls(values) && !allowPlaintext) {
+    return `${mechanism} without TLS exposes the secret; set tls.ca_file, tls.enabled or sasl.allow_plaintext`
+  }
+  return undefined
+}
+
+export function profileOf (label: string, values: ProfileValues): Profile {
+  const source = (file: string): Source | undefined => file === '' ? undefined : { file }
+  const { brokers, caFile, certFile, keyFile, serverName, username, passwordFile, tokenFile, allowPlaintext } = values
+  const mechanism = mechanismOf(values)
+  const files = { ca: source(caFile), cert: source(certFile), key: source(keyFile) }
+  return {
+    label,
+    brokers,
+    isBound: true,
+    tls: usesTls(values) ? { ...files, servername: serverName || undefined, checksHost: true } : undefined,
+    sasl: mechanism &&
+      { mechanism, username: username || undefined, secret: source(passwordFile || tokenFile), allowPlaintext }
+  }
+}

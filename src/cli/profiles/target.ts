@@ -1,0 +1,109 @@
+/**
+ * Decides which brokers a command connects to, and with which credentials. A profile's credentials go only to its own
+ * brokers, so that neither a typing mistake nor a configs/client.json in the working folder can send them elsewhere.
+ */
+import { formatAddress, isLoopback, parseBroker } from '../../base/address.ts'
+import { expandHome } from '../../base/config/home-path.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { brokerFlag, commandLine, shellWord } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { readKafkaProperties } from './kafka-properties.ts'
+import { isProfileName, profileOf, readProfileFile, readSavedProfile, savedProfileNames } from './profile-file.ts'
+import type { Profile } from './profile.ts'
+
+export interface ProfileFlags {
+  readonly profile?: string | undefined
+  readonly commandConfig?: string | undefined
+}
+
+/** The brokers that the command would use without a profile. */
+export interface NamedBrokers {
+  readonly list: readonly string[]
+  readonly from: 'flag' | 'variable' | 'file' | 'default'
+}
+
+export interface Target {
+  readonly brokers: readonly string[]
+  readonly profile: Profile | undefined
+  /** The flags that lead another command to the same target, each after a space. */
+  readonly flags: string
+}
+
+export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags, named: NamedBrokers): Target {
+  if (flagged !== undefined && commandConfig !== undefined) {
+    throw new CliError("use either --profile or Kafka's properties, not both", exitCode.usage)
+  }
+  const word = commandConfig ?? flagged ?? (process.env.RINGMQ_PROFILE || undefined)
+  if (word === undefined) return defaultTarget(named)
+  if (word === '') return withoutProfile(named.list)
+  const profile = commandConfig === undefined ? findProfile(word) : readKafkaProperties(expandHome(word))
+  const flag = commandConfig !== undefined ? '--command-config' : flagged !== undefined ? '--profile' : undefined
+  const flags = flag === undefined ? '' : ` ${flag} ${shellWord(word)}`
+  // A flag takes precedence over a variable, and both over a configuration file.
+  const isNamed = named.from === 'flag' ||
+    (named.from === 'variable' && (flag === undefined || profile.brokers.length === 0))
+  if (!isNamed) {
+    if (profile.brokers.length > 0) return { brokers: profile.brokers, profile, flags }
+    throw new CliError(`${profile.label} has no bootstrap.servers; add --broker HOST:PORT`, exitCode.usage)
+  }
+  requireOwn(profile, named.list)
+  return { brokers: named.list, profile, flags: `${flags} --broker ${named.list.join(',')}` }
+}
+
+/** A suggested command needs the empty flag only if it would otherwise get a profile from the variable. */
+function withoutProfile (brokers: readonly string[]): Target {
+  const flags = `${process.env.RINGMQ_PROFILE ? " --profile ''" : ''}${brokerFlag(brokers)}`
+  return { brokers, profile: undefined, flags }
+}
+
+/** The profile `default` applies unless the command names other brokers. */
+function defaultTarget ({ list, from }: NamedBrokers): Target {
+  const values = readSavedProfile('default')
+  const profile = values && profileOf('profile default', values)
+  if (profile === undefined) return withoutProfile(list)
+  if (from === 'default') return { brokers: profile.brokers, profile, flags: '' }
+  const isOwn = foreignBroker(profile, list, addressOf) === undefined
+  return { brokers: list, profile: isOwn ? profile : undefined, flags: ` --broker ${list.join(',')}` }
+}
+
+/** @param word  the name of a saved profile, or the path of a YAML or properties file */
+export function findProfile (word: string): Profile {
+  if (word.endsWith('.properties')) return readKafkaProperties(expandHome(word))
+  const values = isProfileName(word) ? readSavedProfile(word) : readProfileFile(expandHome(word))
+  if (values === undefined) throw noSuchProfile(word)
+  return profileOf(`profile ${word}`, values)
+}
+
+export const noSuchProfile = (name: string): CliError =>
+  new CliError(
+    `there is no profile ${name}${suggestion(name, savedProfileNames())}; see ${commandLine('profile list')}`,
+    exitCode.usage
+  )
+
+/** @throws CliError  one of the brokers must not get the profile's credentials */
+function requireOwn (profile: Profile, brokers: readonly string[]): void {
+  // A certificate proves the host, whatever the port is.
+  const foreign = foreignBroker(profile, brokers, profile.tls === undefined ? addressOf : hostOf)
+  if (!profile.isBound || foreign === undefined) return
+  throw new CliError(
+    `${profile.label} is for ${profile.brokers.join(', ')}, so its credentials are not sent to ${foreign}; ` +
+      "add that broker to its broker_addrs, or use no profile: --profile ''",
+    exitCode.usage
+  )
+}
+
+const addressOf = (broker: string): string => formatAddress(parseBroker(broker)).toLowerCase()
+
+function hostOf (broker: string): string {
+  const host = parseBroker(broker).host.toLowerCase()
+  return isLoopback(host) ? 'localhost' : host
+}
+
+function foreignBroker (
+  profile: Profile,
+  brokers: readonly string[],
+  keyOf: (broker: string) => string
+): string | undefined {
+  const own = new Set(profile.brokers.map(keyOf))
+  return brokers.find(broker => !own.has(keyOf(broker)))
+}

@@ -1,0 +1,92 @@
+/** Implements `quota set`, `list` and `remove`. */
+import { exactSize, parseSize } from '../../base/text/units.ts'
+import type { Quota, QuotaEntity } from '../../client/admin/quotas.ts'
+import { SecurityAdmin } from '../../client/admin/security-admin.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { commandLine } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { canonicalIp } from '../ip-address.ts'
+import { printJson, printLine, printResult } from '../terminal/output.ts'
+import { Table } from '../terminal/table.ts'
+import { reject } from '../terminal/times.ts'
+
+const limits = [
+  { option: 'produceRate', flag: 'produce-rate', key: 'producer_byte_rate', isSize: true },
+  { option: 'consumeRate', flag: 'consume-rate', key: 'consumer_byte_rate', isSize: true },
+  { option: 'requestPercentage', flag: 'request-percentage', key: 'request_percentage', isSize: false },
+  { option: 'mutationRate', flag: 'mutation-rate', key: 'controller_mutation_rate', isSize: false },
+  { option: 'connectionRate', flag: 'connection-rate', key: 'connection_creation_rate', isSize: false },
+  { option: 'connections', flag: 'connections', key: 'ringmq.connections', isSize: false }
+] as const
+type Limit = typeof limits[number]
+
+type QuotaFlags = ClientFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>>
+
+/** Stands for Kafka's default entity. */
+const each = '*'
+
+export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promise<void> {
+  const entity = entityIn(flags)
+  const given = limits.filter(({ option }) => flags[option] !== undefined)
+  if (given.length === 0) {
+    throw new CliError(`no limit named; use ${limits.map(({ flag }) => `--${flag}`).join(', ')}`, exitCode.usage)
+  }
+  const values = Object.fromEntries(given.map(limit => [limit.key, parseLimit(limit, flags[limit.option]!)]))
+  await new SecurityAdmin(cluster).setQuotas(entity, values)
+  printResult(flags, `set for ${entityAsText(entity)}: ${valuesAsText(values)}`)
+}
+
+export async function listQuotas ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
+  const quotas = (await new SecurityAdmin(cluster).listQuotas())
+    .toSorted((a, b) => entityAsText(a.entity) < entityAsText(b.entity) ? -1 : 1)
+  if (json === true) return printJson(quotas)
+  if (quotas.length === 0) {
+    return printLine(`no quotas yet; set one with: ${commandLine('quota set --user NAME --produce-rate 10MB', config)}`)
+  }
+  const table = new Table(['clients', 'limits on each broker'])
+  for (const { entity, values } of quotas) table.push([entityAsText(entity), valuesAsText(values)])
+  console.log(table.toString())
+}
+
+export async function removeQuota ({ cluster, config }: Session, flags: QuotaFlags): Promise<void> {
+  const entity = entityIn(flags)
+  const admin = new SecurityAdmin(cluster)
+  const isSame = ({ entity: { user, clientId, ip } }: Quota): boolean =>
+    user === entity.user && clientId === entity.clientId && ip === entity.ip
+  const quota = (await admin.listQuotas()).find(isSame)
+  if (quota === undefined) {
+    const command = commandLine('quota list', config)
+    throw new CliError(`there is no quota for ${entityAsText(entity)}; see ${command}`, exitCode.notFound)
+  }
+  await admin.setQuotas(entity, Object.fromEntries(Object.keys(quota.values).map(key => [key, null])))
+  printResult(flags, `removed for ${entityAsText(entity)}: ${valuesAsText(quota.values)}`)
+}
+
+function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
+  if ((ip === undefined) === ((user ?? clientId) === undefined)) {
+    throw new CliError('name the clients with --user, --client-id or both, or else with --ip', exitCode.usage)
+  }
+  const named = (name: string | undefined): string | null | undefined => name === each ? null : name
+  const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")
+  // ACLs name a principal, whereas quotas name only its part after the colon.
+  return { user: named(user?.replace(/^user:/i, '')), clientId: named(clientId), ip: named(address) }
+}
+
+function parseLimit ({ flag, isSize }: Limit, text: string): number | null {
+  if (text === 'unlimited') return null
+  const amount = text.replace(/\s*(?:\/s|%)$/, '')
+  const value = isSize ? parseSize(amount) : /^\d+(?:\.\d+)?$/.test(amount) ? Number(amount) : undefined
+  return value || reject(`--${flag}`, text, `${isSize ? 'a size such as 10MB' : 'a number'} above 0, or unlimited`)
+}
+
+const entityAsText = ({ user, clientId, ip }: QuotaEntity): string =>
+  Object.entries({ user, 'client id': clientId, 'IP address': ip })
+    .flatMap(([kind, name]) => name === undefined ? [] : [name === null ? `each ${kind}` : `${kind} ${name}`])
+    .join(' with ')
+
+const valuesAsText = (values: Readonly<Record<string, number | null | undefined>>): string =>
+  Object.entries(values).map(([key, value]) => {
+    const limit = limits.find(limit => limit.key === key)
+    const text = typeof value !== 'number' ? 'unlimited' : limit?.isSize === true ? `${exactSize(value)}/s` : value
+    return `${limit?.flag ?? key} ${text}`
+  }).join(', ')

@@ -1,0 +1,128 @@
+/** Implements the `security` commands that change the security folder. They need no running broker. */
+import { X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { expandHome } from '../../base/config/home-path.ts'
+import { secretFingerprint } from '../../security/secret-fingerprint.ts'
+import { commandLine, shellWord } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { createFiles, readText, replaceFiles } from '../secret-files.ts'
+import { printLine, printNote } from '../terminal/output.ts'
+import { dayOf, parseSpan, reject } from '../terminal/times.ts'
+import { type Authority, dayMs } from './authority.ts'
+import { hostsIn, parseHosts, readCertificate } from './certificate-hosts.ts'
+import { rotateSecret, type RotationStep } from './secret-rotation.ts'
+import { initSecurity, issueForBrokers, openAuthority, resetAdminPassword, securityPaths } from './security-folder.ts'
+
+interface CertificateFlags {
+  readonly valid?: string
+  readonly only?: boolean
+  readonly out?: string
+}
+
+const pathsIn = (dir: string): ReturnType<typeof securityPaths> => securityPaths(expandHome(dir))
+
+export async function init (dir: string, hosts: readonly string[]): Promise<void> {
+  await initSecurity(expandHome(dir), hosts)
+  const { brokerDir, brokerCert, ca, caKey, profile, clientProperties } = pathsIn(dir)
+  for (
+    const line of [
+      `wrote ${dir}; ${describeCertificate(readCertificate(brokerCert))}`,
+      `  give each broker ${brokerDir}, and each client ${ca}`,
+      `  keep the rest private: ${caKey} can issue certificates, and the other files log in as admin`,
+      `start a broker:  ${commandLine(`broker --security on --security-dir ${shellWord(brokerDir)}`)}`,
+      `log in as admin: ${commandLine(`whoami --profile ${shellWord(profile)}`)}`,
+      `Kafka's tools:   --command-config ${shellWord(clientProperties)}`
+    ]
+  ) printLine(line)
+}
+
+export async function renew (dir: string, hosts: readonly string[], { valid, only }: CertificateFlags): Promise<void> {
+  const { brokerCert, brokerKey } = pathsIn(dir)
+  if (only === true && hosts.length === 0) throw new CliError('--only needs at least one host', exitCode.usage)
+  const added = parseHosts(hosts).map(({ host }) => host)
+  const authority = openAuthority(expandHome(dir))
+  const kept = only === true ? [] : hostsIn(readCertificate(brokerCert))
+  const validMs = valid === undefined ? undefined : parseValidity(valid)
+  const { cert, key } = await issueForBrokers(authority, [...kept, ...added], validMs)
+  replaceFiles([{ path: brokerCert, text: cert, isPublic: true }, { path: brokerKey, text: key }])
+  printLine(describeCertificate(new X509Certificate(cert)))
+  noteShortened(cert, authority)
+  printDelivery(brokerCert, brokerKey)
+}
+
+export async function issue (dir: string, name: string, { valid = '365d', out }: CertificateFlags): Promise<void> {
+  // These characters need no escaping in a subject, and the name is also that of a folder.
+  if (!/^\w[\w.@-]{0,63}$/.test(name)) reject('the name', name, '1 to 64 letters, digits, ".", "@", "_" or "-"')
+  const authority = openAuthority(expandHome(dir))
+  const { cert, key } = await authority.issue({ commonName: name, validMs: parseValidity(valid) })
+  const folder = out === undefined ? join(pathsIn(dir).clients, name) : expandHome(out)
+  createFiles([
+    { path: join(folder, 'cert.pem'), text: cert, isPublic: true },
+    { path: join(folder, 'key.pem'), text: key },
+    { path: join(folder, 'ca.pem'), text: authority.identity.cert, isPublic: true }
+  ], 'name another folder with --out')
+  const expiry = dayOf(new X509Certificate(cert).validToDate.getTime())
+  printLine(`wrote cert.pem, key.pem and ca.pem to ${folder}, for the principal User:CN=${name}, valid until ${expiry}`)
+  noteShortened(cert, authority)
+}
+
+export async function revoke (dir: string, path: string): Promise<void> {
+  const { crl, ca } = pathsIn(dir)
+  const authority = openAuthority(expandHome(dir))
+  const certificate = readCertificate(expandHome(path))
+  if (!authority.hasIssued(certificate.toString()) || certificate.ca || hostsIn(certificate).length > 0) {
+    throw new CliError(`${path} is not a client certificate from ${ca}`, exitCode.usage)
+  }
+  const previous = existsSync(crl) ? readText(crl, 'the revocation list') : undefined
+  const text = await authority.revocationList([certificate.toString()], previous).catch((error: Error) => {
+    throw new CliError(`cannot extend ${crl}: ${error.message}`)
+  })
+  replaceFiles([{ path: crl, text, isPublic: true }])
+  printLine(`revoked the certificate of ${certificate.subject} with the serial number ${certificate.serialNumber}`)
+  printDelivery(crl)
+}
+
+const afterStep = {
+  add: { result: 'brokers will accept the new secret too', next: 'swap' },
+  swap: { result: 'brokers will use the new secret, and still accept the old one', next: 'remove' },
+  remove: { result: 'brokers will accept only the new secret', next: undefined }
+} as const
+
+export function rotate (dir: string, step: RotationStep): void {
+  const paths = pathsIn(dir)
+  const fingerprints = rotateSecret(paths, step).map(secret => secretFingerprint(Buffer.from(secret, 'base64')))
+  const { result, next } = afterStep[step]
+  printLine(result)
+  printDelivery(paths.clusterSecret)
+  printLine(
+    `wait until security status shows "${fingerprints.join(', ')}" for every broker` +
+      (next === undefined ? '' : `, then run: ${commandLine(`security rotate-secret ${shellWord(dir)} ${next}`)}`)
+  )
+}
+
+export async function resetAdmin (dir: string): Promise<void> {
+  const { adminPassword, adminScram } = pathsIn(dir)
+  await resetAdminPassword(expandHome(dir))
+  printLine(`the new password of admin is in ${adminPassword}`)
+  printDelivery(adminScram)
+}
+
+function parseValidity (text: string): number {
+  const validMs = parseSpan('--valid', text)
+  return validMs >= dayMs / 24 ? validMs : reject('--valid', text, 'a duration of at least 1h, such as 90d')
+}
+
+const describeCertificate = (certificate: X509Certificate): string =>
+  `the brokers' certificate is valid until ${dayOf(certificate.validToDate.getTime())} for ${
+    hostsIn(certificate).join(', ')
+  }`
+
+function noteShortened (cert: string, { expiresMs }: Authority): void {
+  if (new X509Certificate(cert).validToDate.getTime() < expiresMs) return
+  printNote(`note: the CA expires on ${dayOf(expiresMs)}, and this certificate with it`)
+}
+
+function printDelivery (...paths: readonly string[]): void {
+  printLine(`copy ${paths.join(' and ')} to the security folder of every broker; no restart is needed`)
+}

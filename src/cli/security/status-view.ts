@@ -1,0 +1,80 @@
+/** Formats the result of `security status`. */
+import { printable } from '../../base/text/printable.ts'
+import { securityLevel } from '../../base/versions.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import type { securityStatus } from '../../protocol/apis/security-status.ts'
+import { plural, Table } from '../terminal/table.ts'
+import { dayOf, spanAsText } from '../terminal/times.ts'
+
+interface Named {
+  readonly nodeId: number
+  readonly name: string
+}
+type Responded = Named & Omit<ResponseToRead<typeof securityStatus>, 'throttleTimeMs' | 'errorCode' | 'errorMessage'>
+type Finding = Responded['findings'][number]
+
+export type BrokerSecurity = Responded | Named & { readonly failure: string }
+
+const expiresSoonMs = 30 * 86_400_000
+
+export function statusAsText (brokers: readonly BrokerSecurity[], nowMs: number): string {
+  const responded = brokers.filter(broker => 'mode' in broker)
+  const notes = [
+    ...brokers.flatMap(broker =>
+      'failure' in broker ? [`broker ${broker.name} gave no status: ${broker.failure}`] : []
+    ),
+    ...responded.flatMap(broker => warningsOf(broker, nowMs)),
+    ...adviceOn(responded, responded.length === brokers.length)
+  ]
+  return [brokerTable(responded), ...findingTable(responded, nowMs), ...notes.map(printable)].join('\n')
+}
+
+function brokerTable (brokers: readonly Responded[]): string {
+  const table = new Table(['broker', 'security', 'metadata offset', 'first certificate expiry', 'cluster secrets'])
+  for (const { name, mode, appliedOffset, certificates, secrets } of brokers) {
+    const expiry = certificates.length === 0 ? '' : dayOf(Math.min(...certificates.map(({ expiresMs }) => expiresMs)))
+    table.push([name, mode, appliedOffset < 0 ? '' : appliedOffset, expiry, secrets.join(', ')])
+  }
+  return table.toString()
+}
+
+function findingTable (brokers: readonly Responded[], nowMs: number): string[] {
+  if (brokers.every(({ findings }) => findings.length === 0)) return []
+  const table = new Table(['broker', 'tolerated', 'from', 'listener', 'open', 'in total', 'last seen'])
+  for (const { name, findings } of brokers) {
+    for (const finding of findings) {
+      const { kind, host, listener, open, count, lastMs } = finding
+      const ago = `${spanAsText(Math.max(0, nowMs - lastMs))} ago`
+      table.push([name, describe(finding), host, listener, kind === 'would-deny' ? '' : open, count, ago])
+    }
+  }
+  return [table.toString()]
+}
+
+const describe = ({ kind, principal, operation, resource }: Finding): string =>
+  kind === 'would-deny' ? `${principal} lacks ${operation} on ${resource}` : kind.replace('-', ' ')
+
+function warningsOf ({ name, certificates, omitted, auditLost }: Responded, nowMs: number): string[] {
+  return [
+    ...certificates.filter(({ expiresMs }) => expiresMs < nowMs + expiresSoonMs).map(({ file, subject, expiresMs }) =>
+      `${file} (${subject}) ${expiresMs < nowMs ? 'expired' : 'expires'} on ${dayOf(expiresMs)}`
+    ),
+    ...omitted > 0 ? [`${plural(omitted, 'more finding')} did not fit into the list`] : [],
+    ...auditLost > 0 ? [`the audit log lacks ${plural(auditLost, 'event')}`] : []
+  ].map(warning => `broker ${name}: ${warning}`)
+}
+
+function adviceOn (brokers: readonly Responded[], isComplete: boolean): string[] {
+  if (brokers.some(({ mode }) => mode === 'off')) {
+    return ['a broker with security off admits every client; the first step is a restart with --security migrate']
+  }
+  if (brokers.some(({ featureLevel }) => featureLevel < securityLevel)) {
+    return ['users and ACLs need a higher feature level; the next step is: cluster upgrade']
+  }
+  if (!isComplete || brokers.every(({ mode }) => mode === 'on')) return []
+  return [
+    brokers.some(({ findings, omitted }) => findings.length + omitted > 0)
+      ? '--security on would reject what is listed as tolerated; entries stay until their broker restarts'
+      : 'since they started, the brokers have seen nothing that --security on would reject'
+  ]
+}

@@ -1,0 +1,181 @@
+/** Runs the commands against a broker with security on. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { RingMQ } from '../../../src/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { freePort } from '../../ports.ts'
+import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
+import { until } from '../../until.ts'
+import { useVariables } from '../environment.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const port = await freePort()
+const folder = await securityFolder(t, [`127.0.0.1:${port}`])
+const { dir, paths } = folder
+const broker = await openSecuredBroker(t, folder, {
+  port,
+  threads: 1,
+  logDir: join(dir, 'logs'),
+  listeners: [
+    { name: 'default', auth: ['certificate', 'scram-sha-256', 'plain'] },
+    { name: 'jobs', protocol: 'jobs', bind: '127.0.0.1:0', auth: ['certificate'] }
+  ]
+})
+useVariables(t, { XDG_CONFIG_HOME: dir, RINGMQ_PROFILE: paths.profile, RINGMQ_PASSWORD: 'pass word' })
+
+const run = async (line: string): Promise<Output> => await runHere(t, line.split(' '))
+
+async function succeed (line: string): Promise<string> {
+  const { code, stdout, stderr } = await run(line)
+  if (code !== 0) throw new Error(`${line}: ${stderr}`)
+  return stdout
+}
+
+const json = async (line: string): Promise<any> => JSON.parse(await succeed(`${line} --json`))
+
+/** Adds a user, and a profile of the same name. */
+async function addUser (name: string): Promise<void> {
+  await succeed(`user add ${name} --password-env RINGMQ_PASSWORD`)
+  await succeed(`profile add ${name} --from ${paths.profile} --username ${name}`)
+}
+
+await succeed('create-topic --topic orders')
+
+t.test("the administrator logs in with the profile and with Kafka's properties", async t => {
+  for (const flag of ['--profile', '--command-config', '--config']) {
+    const me = await json(`whoami ${flag} ${paths.clientProperties}`)
+    t.match(me, { principal: 'User:admin', isSuperUser: true, mode: 'on', mechanism: 'SCRAM-SHA-256' }, flag)
+  }
+})
+
+t.test('a failure says what is missing', async t => {
+  t.match(await run(`list-topics --profile= --broker ${broker.address}`), { stderr: /needs --profile/ })
+  await succeed(`profile add stranger --from ${paths.profile} --username stranger`)
+  t.match(await run('whoami --profile stranger'), { code: 9, stderr: /those of profile stranger/ })
+  await succeed(`profile add untrusting --broker ${broker.address} --tls`)
+  t.match(await run('whoami --profile untrusting'), { code: 9, stderr: /certificate is not accepted/ })
+  const open = await openBroker(t, { threads: 1 })
+  t.match(await run(`whoami --profile= --broker ${open.address}`), { code: 0, stdout: /ANONYMOUS.*security: off/s })
+  t.match(await run(`acl list --profile= --broker ${open.address}`), { code: 7, stderr: /SECURITY_DISABLED/ })
+})
+
+t.test('a user is added once, changes its password and is deleted', async t => {
+  await addUser('temp')
+  t.match(await run('user add temp --password-env HOME'), { code: 7, stderr: /exists already/ })
+  t.match(await json('whoami --profile temp'), { principal: 'User:temp', isSuperUser: false })
+  const file = join(dir, 'temp.password')
+  writeFileSync(file, '\ufeffanother\r\n')
+  await succeed(`user passwd temp --password-file ${file} --iterations 5000`)
+  t.match(await json('user list'), [{ name: 'temp', credentials: [{ iterations: 5000 }, { iterations: 5000 }] }])
+  t.equal((await run('whoami --profile temp')).code, 9)
+  await using client = new RingMQ({ brokers: broker.address, ...folder.login('temp', 'another') })
+  t.strictSame(await client.admin().listTopics(), [])
+  await succeed('acl grant --user temp --role monitor')
+  t.match(await run('user delete temp'), { code: 0, stderr: /would get its 6 ACLs.*--all/ })
+  await succeed('acl revoke --user temp --all')
+  t.strictSame(await json('acl list --user temp'), [])
+  t.match(await run('user passwd temp --password-env HOME'), { code: 4 })
+  t.match(await run('user passwd admin'), { code: 7, stderr: /reset-admin/ })
+  const { code, stderr } = await run('user add other --password-env hunter2')
+  t.strictSame([code, stderr.includes('hunter2')], [2, false])
+})
+
+t.test('a role allows its work until it is revoked, and why says so', async t => {
+  await addUser('shop')
+  const produce = 'produce --topic orders --message hello --profile shop'
+  const role = '--user shop --role producer --topic orders'
+  t.match(await run(produce), { code: 9, stderr: /whoami --profile shop/ })
+  t.match(await run(`acl why ${role}`), { code: 9, stdout: /no ACL allows it.*--operation Write --topic orders/ })
+  await succeed(`acl grant ${role} --dry-run`)
+  t.equal((await run(produce)).code, 9)
+  await succeed(`acl grant ${role} --topic mails`)
+  await succeed(produce)
+  t.match(await succeed('acl why --operation Describe --topic orders --profile shop'), /allowed.*by the ACL.*Write/s)
+  t.match(await run('acl why --user temp --operation Read --topic orders --profile shop'), { code: 9, stdout: /^$/ })
+
+  const denial = '--user * --operation Write --topic ord* --deny'
+  await succeed(`acl grant ${denial}`)
+  t.match(await run(`acl why ${role}`), { code: 9, stdout: /acl revoke --user '\*' .* --topic 'ord\*' --deny/ })
+  t.match(await succeed('acl list --user shop --topic orders'), /User:\* .*deny.*topic ord\*.*User:shop/s)
+  await succeed(`acl revoke ${denial}`)
+
+  t.match(await run(`acl revoke ${role}`), { code: 0, stderr: /transactional-id shop\/\* stays/ })
+  t.equal((await run(produce)).code, 9)
+  await succeed('acl why --user shop --role producer --topic mails')
+  t.equal((await run(`acl revoke ${role}`)).code, 4)
+  await succeed('acl revoke --user shop --role producer --topic mails')
+  t.strictSame(await json('acl list --user shop'), [])
+})
+
+t.test('the roles suffice for the commands that they are for', async t => {
+  for (const name of ['billing', 'support', 'watch']) await addUser(name)
+  await succeed('acl grant --user billing --role retrying-consumer --topic orders --group billing')
+  await succeed('acl grant --user support --role redrive --topic orders --group billing')
+  await succeed('acl grant --user watch --role monitor')
+  await succeed('produce --topic orders --message hello')
+  t.match(await succeed('consume --topic orders --profile billing'), /hello/)
+  await using client = new RingMQ({ brokers: broker.address, ...folder.login('billing', 'pass word') })
+  await client.deadLetters({ group: 'billing', topic: 'orders', retry: { maxRetries: 0 } })
+    .handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'hello' }, new Error('timeout'))
+  await succeed('acl grant --user support --operation Describe --topic mails')
+  await succeed('create-topic --topic mails')
+  t.match(await json('dlq redrive --topic orders --all --profile support'), { redriven: 1 })
+  await succeed('group reset-offsets --group billing --topic orders --to-earliest --execute')
+  for (
+    const line of [
+      'cluster status',
+      'security status',
+      'describe-topic --topic orders',
+      'group describe --group billing',
+      'transactions list',
+      'delay stats',
+      'jobs stats'
+    ]
+  ) t.match(await run(`${line} --profile watch`), { code: 0 }, line)
+  t.equal((await run('consume --topic orders --profile watch')).code, 9)
+})
+
+t.test('quotas are set, listed and removed', async t => {
+  await succeed('quota set --user shop --produce-rate 10MB --consume-rate 1MiB/s')
+  await succeed('quota set --user * --client-id batch --request-percentage 12.5')
+  await succeed('quota set --user User:shop --consume-rate unlimited')
+  t.strictSame(await json('quota list'), [
+    { entity: { user: null, clientId: 'batch' }, values: { request_percentage: 12.5 } },
+    { entity: { user: 'shop' }, values: { producer_byte_rate: 10_000_000 } }
+  ])
+  t.match(await succeed('quota list'), /each user with client id batch.*user shop.*produce-rate 10MB\/s/s)
+  for (const flags of ['--user a', '--connections 1', '--user a --produce-rate 0', '--ip a --connection-rate 1']) {
+    t.equal((await run(`quota set ${flags}`)).code, 2, flags)
+  }
+  await succeed('quota remove --user * --client-id batch')
+  t.equal((await run('quota remove --user *')).code, 4)
+  t.equal((await json('quota list')).length, 1)
+})
+
+t.test('bench logs in from its threads, and at the jobs port with a certificate', async t => {
+  const load = '--duration 1s --rate 20'
+  t.ok((await json(`bench produce ${load} --partitions 1`)).results[0].messagesPerSecond > 0)
+  await succeed(`security issue ${dir} mailer`)
+  const files = ['cert', 'key'].map(name => `--${name}-file ${join(paths.clients, 'mailer', `${name}.pem`)}`)
+  await succeed(`profile add mailer --from ${paths.profile} ${files.join(' ')}`)
+  t.match(await json('whoami --profile mailer'), { principal: 'User:CN=mailer', mechanism: 'certificate' })
+  await succeed('acl grant --user CN=mailer --role worker --tube *')
+  const { results } = await json(`bench jobs ${load} --jobs-port ${broker.jobsPort} --profile mailer`)
+  t.ok(results[0].messagesPerSecond > 0)
+})
+
+t.test('the broker takes a renewed certificate, a revocation and a new secret while it runs', async t => {
+  const [before] = await json('security status')
+  await succeed(`security renew ${dir} --valid 10d`)
+  await succeed(`security revoke ${dir} ${join(paths.clients, 'mailer', 'cert.pem')}`)
+  const [, fingerprints] = /shows "(\w+, \w+)"/.exec(await succeed(`security rotate-secret ${dir} add`))!
+  t.match(fingerprints, `${before.secrets[0]}, `)
+  let status = ''
+  await until(async () => (status = await succeed('security status')).includes(fingerprints!))
+  t.match(status, /cert.pem .* expires on/)
+  t.not((await run('whoami --profile mailer --timeout 1s')).code, 0)
+  for (const secret of readFileSync(paths.clusterSecret, 'utf8').trim().split('\n')) t.notMatch(status, secret)
+})

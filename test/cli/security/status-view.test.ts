@@ -1,0 +1,40 @@
+import t from 'tap'
+import { securityLevel } from '../../../src/base/versions.ts'
+import { type BrokerSecurity, statusAsText } from '../../../src/cli/security/status-view.ts'
+
+const nowMs = Date.parse('2027-01-01')
+const broker = {
+  nodeId: 1,
+  name: 'b1',
+  mode: 'migrate',
+  featureLevel: securityLevel,
+  appliedOffset: 7,
+  certificates: [],
+  secrets: [],
+  findings: [],
+  omitted: 0,
+  auditLost: 0
+}
+const text = (...brokers: BrokerSecurity[]): string => statusAsText(brokers, nowMs)
+
+t.test('the status says that nothing stands in the way only if every broker says so', async t => {
+  const ready = /seen nothing/
+  t.match(text(broker), ready)
+  for (const other of [{ failure: 'it is down' }, { mode: 'off' }, { featureLevel: 9 }, { omitted: 1 }]) {
+    t.notMatch(
+      text(broker, 'failure' in other ? { nodeId: 2, name: 'b2', ...other } as never : { ...broker, ...other }),
+      ready
+    )
+  }
+  const finding = { kind: 'would-deny', host: '::1', listener: 'default', open: 0, count: 3, lastMs: nowMs - 5000 }
+  const findings = [{ ...finding, principal: 'User:a\nb', operation: 'Read', resource: 'Topic:orders' }]
+  t.match(text({ ...broker, findings }), /User:a\\u\{a\}b lacks Read on Topic:orders.*5s ago.*would reject/s)
+})
+
+t.test('a certificate gets a warning in its last month', async t => {
+  const expiring = (day: string): string =>
+    text({ ...broker, certificates: [{ file: 'cert.pem', subject: 'CN=b', expiresMs: Date.parse(day) }] })
+  t.notMatch(expiring('2027-03-01'), /cert.pem/)
+  t.match(expiring('2027-01-20'), /broker b1: cert.pem \(CN=b\) expires on 2027-01-20/)
+  t.match(expiring('2026-12-20'), /expired on/)
+})
