@@ -531,6 +531,16 @@ export const requests: readonly GoldenRequest[] = [
       274c 0000 00000012 0001 61 00 00`)
   },
   {
+    api: apis.explainAccess,
+    version: 0,
+    correlationId: 21,
+    clientId: 'a',
+    message: { principal: 'User:b', host: null, resourceType: 2, resourceName: 't', operation: 3 },
+    frame: frame(`
+      274f 0000 00000015 0001 61 00
+      07 557365723a62 00 02 02 74 03 00`)
+  },
+  {
     api: apis.drainBroker,
     version: 0,
     correlationId: 19,
@@ -1350,6 +1360,23 @@ export const responses: readonly GoldenResponse[] = [
       02 00000001 00000007 02 62 02 68 00002384 02 72 00002385 00 00 01 00
       00000006 00000002 00000000 ffffffffffffffff 00
       00`)
+  },
+  {
+    api: apis.whoAmI,
+    version: 0,
+    correlationId: 21,
+    message: {
+      errorCode: 0,
+      mode: 'on',
+      principal: 'User:b',
+      host: '::1',
+      listener: 'l',
+      mechanism: 'PLAIN',
+      isSuperUser: true
+    },
+    frame: frame(`
+      00000015 00 00000000 0000
+      03 6f6e 07 557365723a62 04 3a3a31 02 6c 06 504c41494e 01 00`)
   },
   {
     api: apis.drainBroker,
