@@ -129,5 +129,6 @@ function clientFields ({ principal, host, listener }: AuditedClient): AuditedCli
 
 /** Makes a client's text short, and safe to show on a terminal. */
 function shown (text: string): string {
-  return printable(text.length > textCharsMax ? `${text.slice(0, textCharsMax)}…` : text)
+  const escaped = printable(text.slice(0, textCharsMax + 1))
+  return escaped.length > textCharsMax ? `${escaped.slice(0, textCharsMax).toWellFormed()}…` : escaped
 }

@@ -71,9 +71,9 @@ t.test('a flood of failed logins displaces nothing else, and its losses are coun
 
 t.test("a client's text stays one short line without control characters", async t => {
   const { audit, seen } = inMemory()
-  const principal = `User:\n{"event":"change"}\u009b\u2028${'x'.repeat(30_000)}`
+  const principal = `User:\n{"event":"change"}\u009b\u2028${'\0'.repeat(30_000)}`
   audit.login({ ...alice, principal }, { mechanism: principal, failure: principal })
-  t.match(seen.texts, [/^[ -~…]{100,2000}\n$/])
+  t.match(seen.texts, [/^[ -~…]{100,2200}\n$/])
   t.equal(JSON.parse(seen.texts[0]!).event, 'login')
 })
 
