@@ -15,6 +15,8 @@ interface ClientApi {
 }
 
 function clientApi (name: string, version: number): ClientApi | undefined {
+  // What it calls version 0 of this API is version 1 on the wire.
+  if (name === 'describeClientQuotas') version--
   return (platformatic as unknown as Record<string, ClientApi>)[`${name}V${version}`]
 }
 
