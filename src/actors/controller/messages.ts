@@ -2,11 +2,11 @@
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
-import type { Acl, AclFilter } from '../../base/domain/acl.ts'
+import type { Acl } from '../../base/domain/acl.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
-import type { QuotaEntity, QuotaValues } from '../../security/quota.ts'
-import type { CredentialRemoved, CredentialSet, SecurityRecord } from '../../security/records.ts'
+import type { SecurityEdit } from '../../security/edit.ts'
+import type { SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
 
 /** The outcome of a request. */
@@ -167,19 +167,6 @@ export interface ConfigsAltered extends Reply {
   /** The results of the topics and then of the brokers, in the order of the request. */
   readonly results: readonly NamedResult[]
 }
-
-/** One validated change to users, ACLs or quotas. A request has at most one for each user or quota entity. */
-export type SecurityEdit =
-  { readonly kind: 'create-acl', readonly acl: Acl } |
-  { readonly kind: 'delete-acls', readonly filter: AclFilter } |
-  { readonly kind: 'set-credential' } & Omit<CredentialSet, 'kind' | 'author'> |
-  { readonly kind: 'remove-credential' } & Omit<CredentialRemoved, 'kind' | 'author'> |
-  {
-    readonly kind: 'alter-quota'
-    readonly entity: QuotaEntity
-    readonly set: QuotaValues
-    readonly remove: readonly string[]
-  }
 
 /** Since feature level 10. The reply is {@link SecurityAltered}, sent once the changes are durable. */
 export interface AlterSecurity extends Request {

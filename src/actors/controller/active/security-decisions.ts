@@ -3,6 +3,7 @@ import type { Acl, AclFilter } from '../../../base/domain/acl.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { securityLevel } from '../../../base/versions.ts'
 import { aclsMatching, isOneAcl } from '../../../security/acl-filter.ts'
+import type { SecurityEdit } from '../../../security/edit.ts'
 import { entityKey } from '../../../security/quota.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import {
@@ -13,7 +14,7 @@ import {
   type SecurityTables,
   userBytes
 } from '../../../security/tables.ts'
-import type { AlterSecurity, Outcome, SecurityEdit, SecurityResult } from '../messages.ts'
+import type { AlterSecurity, Outcome, SecurityResult } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { problem, type Problem } from './draft.ts'
 

@@ -1,11 +1,11 @@
 /** The ACL APIs. With security off, the broker responds as Kafka does without an authorizer. */
-import type { SecurityEdit } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { createAcls } from '../../../protocol/apis/create-acls.ts'
 import type { deleteAcls } from '../../../protocol/apis/delete-acls.ts'
 import type { describeAcls } from '../../../protocol/apis/describe-acls.ts'
 import { aclProblem, aclsMatching, filterProblem } from '../../../security/acl-filter.ts'
+import type { SecurityEdit } from '../../../security/edit.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { alterSecurity, invalid, type Rejected, respondWhenCurrent, securityOff } from './ask-security.ts'

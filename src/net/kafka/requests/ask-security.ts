@@ -1,9 +1,10 @@
 /** What the handlers for users, ACLs and quotas share: reading current tables, and changing them with an audit. */
-import type { Outcome, SecurityAltered, SecurityEdit, SecurityResult } from '../../../actors/controller/messages.ts'
+import type { Outcome, SecurityAltered, SecurityResult } from '../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
 import { encodeInPlace } from '../../../base/encoding/msgpack.ts'
 import type { Change } from '../../../security/audit.ts'
+import type { SecurityEdit } from '../../../security/edit.ts'
 import { entityText } from '../../../security/quota.ts'
 import { securityLimits } from '../../../security/tables.ts'
 import type { RequestContext } from '../request-context.ts'

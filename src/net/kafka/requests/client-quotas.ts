@@ -1,9 +1,9 @@
 /** The APIs that list and change client quotas (KIP-546). */
-import type { SecurityEdit } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterClientQuotas } from '../../../protocol/apis/alter-client-quotas.ts'
 import type { describeClientQuotas } from '../../../protocol/apis/describe-client-quotas.ts'
+import type { SecurityEdit } from '../../../security/edit.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'
 import {
   entityKey,

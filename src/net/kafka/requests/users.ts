@@ -1,5 +1,4 @@
 /** The APIs for users and their SCRAM credentials (KIP-554). */
-import type { SecurityEdit } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterUserScramCredentials } from '../../../protocol/apis/alter-user-scram-credentials.ts'
@@ -7,6 +6,7 @@ import type { describeUserScramCredentials } from '../../../protocol/apis/descri
 import { scramMechanisms } from '../../../sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, keyBytes, verifierOf } from '../../../sasl/scram-keys.ts'
 import { userNameProblem } from '../../../security/caller.ts'
+import type { SecurityEdit } from '../../../security/edit.ts'
 import { securityLimits, type User } from '../../../security/tables.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'

@@ -1,12 +1,12 @@
 /** The limits of users, ACLs and quotas, and their place in snapshots. */
 import t from 'tap'
 import { decideSecurity } from '../../../../src/actors/controller/active/security-decisions.ts'
-import type { SecurityEdit } from '../../../../src/actors/controller/messages.ts'
 import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts'
 import type { PackedState } from '../../../../src/actors/controller/metadata/snapshot.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { decode, encode } from '../../../../src/base/encoding/msgpack.ts'
 import { securityLevel } from '../../../../src/base/versions.ts'
+import type { SecurityEdit } from '../../../../src/security/edit.ts'
 import { securityLimits } from '../../../../src/security/tables.ts'
 import { aclOf, verifier } from '../../../security/acls.ts'
 
