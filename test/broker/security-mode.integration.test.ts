@@ -1,0 +1,157 @@
+/** The broker's security mode from the outside: the two commands that secure it, its data folder, and its output. */
+import { once } from 'node:events'
+import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { connect as connectTls } from 'node:tls'
+import { inspect } from 'node:util'
+import t from 'tap'
+import { brokerConfig } from '../../src/base/config/config.ts'
+import { exposureWarning } from '../../src/broker/log-lines/exposure.ts'
+import { type BrokerOptions, RingMQ } from '../../src/index.ts'
+import { metadata } from '../../src/protocol/apis/metadata.ts'
+import { ringmq, startRingmq } from '../cli/kit.ts'
+import { fromDocumentationHost } from '../net/proxy-headers.ts'
+import { SecurityFolder, openSecuredBroker, securityFolder } from '../security/kit.ts'
+import { openBroker, openClient, temporaryFolder } from './kit.ts'
+import { append, batchOf, createTopic } from './requests.ts'
+
+t.setTimeout(600_000)
+
+const everythingIn = (dir: string): string[] => globSync('**', { cwd: dir }).map(name => join(dir, name))
+
+t.test('two commands secure a broker, and no secret leaves its files', async t => {
+  const cwd = await temporaryFolder(t)
+  t.match(await ringmq(['security', 'init', 'certs', '127.0.0.1'], { cwd }), { code: 0 })
+  const folder = new SecurityFolder(join(cwd, 'certs'))
+  const flags = '--security on --security-dir certs/broker --bind-port 0 --threads 2 --log-dir logs --logging-level trace'
+    .split(' ')
+  const broker = startRingmq(['broker', ...flags], { cwd })
+  t.teardown(() => broker.child.kill('SIGKILL'))
+  const banner = await broker.until(/consume --topic demo.*\n/)
+  t.match(banner, '  security on: TLS, login by SCRAM-SHA-256, SCRAM-SHA-512, PLAIN\n')
+  t.notMatch(banner, 'beanstalkd')
+  const address = /ready on (\S+)/.exec(banner)![1]!
+  const suggested = / (whoami .*)\n/.exec(banner)![1]!.split(' ')
+  t.match((await ringmq(suggested, { cwd })).stdout.toString(), 'User:admin')
+  t.equal((await fetch(`http://${address}/health`)).status, 200)
+  t.not((await fetch(`http://${address}/metrics`)).status, 200)
+
+  const [password, wrongPassword] = ['planted-password', 'planted-mistake']
+  await using admin = new RingMQ({ brokers: address, ...folder.login() })
+  await admin.admin().setUser('alice', { password })
+  await admin.admin().createTopic({ name: 'orders' })
+  const errors: unknown[] = []
+  for (const mechanism of ['SCRAM-SHA-512', 'PLAIN'] as const) {
+    for (const [tried, expected] of [[password, /TOPIC_AUTHORIZATION_FAILED/], [wrongPassword, /SASL_AUTH/]] as const) {
+      const sasl = { mechanism, username: 'alice', password: tried }
+      await using alice = new RingMQ({ brokers: address, tls: { ca: folder.ca }, sasl })
+      const error = await alice.producer().send({ topic: 'orders', value: 'a' }).catch((error: unknown) => error)
+      t.match(inspect(error), expected)
+      errors.push(error)
+    }
+  }
+  const pages = await Promise.all(['/metrics', '/cluster/status'].map(path => folder.getText(address, path)))
+  const shown = await ringmq(['config', 'show', ...flags], { cwd })
+  t.match(shown.stdout.toString(), /security\.mode\W+on\W+--security\b/)
+  t.equal(await broker.end('SIGTERM'), 0)
+
+  const files = ['data', 'logs'].flatMap(dir => everythingIn(join(cwd, dir))).filter(path => statSync(path).isFile())
+  const output = Buffer.concat([
+    ...files.map(path => readFileSync(path)),
+    shown.stdout,
+    Buffer.from([banner, broker.stderr(), ...pages, inspect(errors, { depth: 10 })].join())
+  ])
+  t.ok(output.includes('User:alice') && output.includes('RingMQ is ready'), 'the search covers the logs')
+  const clusterSecret = readFileSync(folder.paths.clusterSecret, 'utf8').trim()
+  const secrets = {
+    password,
+    wrongPassword,
+    adminPassword: folder.adminPassword,
+    adminKey: readFileSync(folder.paths.adminScram, 'utf8').trim().split(':').at(-1)!,
+    privateKey: readFileSync(folder.paths.brokerKey, 'utf8').split('\n')[2]!,
+    clusterSecret,
+    clusterSecretBytes: Buffer.from(clusterSecret, 'base64')
+  }
+  for (const [name, secret] of Object.entries(secrets)) t.notOk(output.includes(secret), name)
+
+  const lost = await ringmq(['broker', '--bind-port', '0', '--jobs-port', '0', '--threads', '1'], { cwd })
+  t.match(lost, { code: 1, stderr: /^ringmq: cannot start: .* has run with security\.mode on.*--lower-security\n$/ })
+  const lowered = startRingmq('broker --bind-port 0 --jobs-port 0 --threads 1 --lower-security'.split(' '), { cwd })
+  t.teardown(() => lowered.child.kill('SIGKILL'))
+  await lowered.until(/is ready/)
+  t.equal(await lowered.end('SIGTERM'), 0)
+  t.match(lowered.stderr(), 'security was lowered')
+})
+
+t.test('a data folder through the modes', async t => {
+  const folder = await securityFolder(t)
+  const [dataDir, logDir] = [await temporaryFolder(t), await temporaryFolder(t)]
+  const options: BrokerOptions = { dataDir, logDir, threads: 1, logFlush: 'os' }
+  const withTopic = async (name: string, more: BrokerOptions): Promise<void> => {
+    await using broker = await openBroker(t, { ...options, ...more })
+    const client = await openClient(t, broker)
+    await createTopic(client, name)
+    t.equal((await append(client, name, 0, batchOf(['a']))).errorCode, 0)
+  }
+  const readable = (): string[] => everythingIn(dataDir).filter(path => (statSync(path).mode & 0o077) !== 0)
+  const umask = process.umask(0o022)
+  t.teardown(() => process.umask(umask))
+
+  await withTopic('before', {})
+  t.ok(readable().length > 5)
+  await withTopic('after', folder.brokerOptions('migrate'))
+  t.same(readable(), [], 'old and new files are private')
+
+  await (await openSecuredBroker(t, folder, options)).close()
+  await t.rejects(openBroker(t, options), /--lower-security/)
+  await t.rejects(openSecuredBroker(t, folder, { ...options, securityMode: 'migrate' }), /--lower-security/)
+  t.notOk(existsSync(join(dataDir, 'meta/running')), 'a rejected start does not look like a crash')
+  writeFileSync(join(dataDir, 'meta/secured'), '')
+  await t.rejects(openBroker(t, options), /--lower-security/, 'a damaged record still counts')
+  await (await openBroker(t, { ...options, lowerSecurity: true })).close()
+  await withTopic('lowered', {})
+})
+
+t.test('host ACLs apply to the client behind a proxy', async t => {
+  const folder = await securityFolder(t)
+  const open = { bind: '127.0.0.1:0', tls: 'off', principal: 'User:app' } as const
+  const broker = await openSecuredBroker(t, folder, {
+    logDir: await temporaryFolder(t),
+    listeners: [
+      { name: 'proxied', ...open, proxies: '127.0.0.1' },
+      { name: 'direct', ...open },
+      { name: 'secured', bind: '127.0.0.1:0', proxies: '127.0.0.1' }
+    ]
+  })
+  await using client = new RingMQ({ brokers: broker.address, ...folder.login() })
+  await client.admin().createTopic({ name: 'orders' })
+  await client.admin().createAcls([
+    { principal: 'User:app', operation: 'Describe', resourceType: 'Topic', resourceName: 'orders', host: '203.0.113.7' }
+  ])
+  const visible = async (index: number, header = Buffer.alloc(0)): Promise<unknown[]> => {
+    const raw = await openClient(t, { ...broker, address: broker.listeners[index]!.address })
+    raw.socket.write(header)
+    return (await raw.call(metadata, 12, { topics: null })).topics.map(({ name }) => name)
+  }
+  t.same(await visible(1, fromDocumentationHost), ['orders'])
+  t.same(await visible(2), [])
+  await t.rejects(visible(2, fromDocumentationHost), /closed/, 'only a proxy may claim an address')
+
+  const socket = connect(broker.listeners[3]!.port, '127.0.0.1')
+  socket.write(fromDocumentationHost)
+  const secured = connectTls({ socket, ca: folder.ca, host: '127.0.0.1' })
+  t.teardown(() => secured.destroy())
+  secured.write('GET /health HTTP/1.1\r\nHost: broker\r\n\r\n')
+  t.match(String(await once(secured, 'data')), /^HTTP\/1\.1 200/, 'TLS begins after the header')
+})
+
+t.test('a broker warns if strangers can reach it', async t => {
+  const warning = (options: object): string | undefined => exposureWarning(brokerConfig(options))
+  t.equal(warning({ raftAddr: 'localhost:7001' }), undefined)
+  t.match(warning({ bindAddr: '0.0.0.0' }), /security is off.* 0\.0\.0\.0:9092, 0\.0\.0\.0:11300/)
+  t.match(warning({ raftAddr: '192.0.2.1:7001' }), '192.0.2.1:7001')
+  t.match(warning({ listeners: [{ name: 'outside', bind: '[::]:9093' }] }), '[::]:9093')
+  t.match(warning({ securityMode: 'migrate', securityDir: 'certs' }), 'ringmq security status')
+  t.equal(warning({ bindAddr: '0.0.0.0', securityMode: 'on', securityDir: 'certs' }), undefined)
+})
