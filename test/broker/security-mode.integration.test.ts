@@ -24,8 +24,9 @@ t.test('two commands secure a broker, and no secret leaves its files', async t =
   const cwd = await temporaryFolder(t)
   t.match(await ringmq(['security', 'init', 'certs', '127.0.0.1'], { cwd }), { code: 0 })
   const folder = new SecurityFolder(join(cwd, 'certs'))
-  const flags = '--security on --security-dir certs/broker --bind-port 0 --threads 2 --log-dir logs --logging-level trace'
-    .split(' ')
+  const flags =
+    '--security on --security-dir certs/broker --bind-port 0 --threads 2 --log-dir logs --logging-level trace'
+      .split(' ')
   const broker = startRingmq(['broker', ...flags], { cwd })
   t.teardown(() => broker.child.kill('SIGKILL'))
   const banner = await broker.until(/consume --topic demo.*\n/)
@@ -51,7 +52,7 @@ t.test('two commands secure a broker, and no secret leaves its files', async t =
       errors.push(error)
     }
   }
-  const pages = await Promise.all(['/metrics', '/cluster/status'].map(path => folder.getText(address, path)))
+  const pages = await Promise.all(['/metrics', '/cluster/status'].map(path => folder.getText({ address }, path)))
   const shown = await ringmq(['config', 'show', ...flags], { cwd })
   t.match(shown.stdout.toString(), /security\.mode\W+on\W+--security\b/)
   t.equal(await broker.end('SIGTERM'), 0)
@@ -129,7 +130,7 @@ t.test('host ACLs apply to the client behind a proxy', async t => {
   await client.admin().createAcls([
     { principal: 'User:app', operation: 'Describe', resourceType: 'Topic', resourceName: 'orders', host: '203.0.113.7' }
   ])
-  const visible = async (index: number, header = Buffer.alloc(0)): Promise<unknown[]> => {
+  const visible = async (index: number, header: Buffer = Buffer.alloc(0)): Promise<unknown[]> => {
     const raw = await openClient(t, { ...broker, address: broker.listeners[index]!.address })
     raw.socket.write(header)
     return (await raw.call(metadata, 12, { topics: null })).topics.map(({ name }) => name)

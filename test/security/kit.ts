@@ -1,7 +1,7 @@
 /** A folder as `ringmq security init` writes it, certificates from its CA, and brokers that use it. */
 import { readFileSync } from 'node:fs'
 import { get } from 'node:https'
-import { json } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { Authority, dayMs, type Identity } from '../../src/cli/security/authority.ts'
 import { replaceFiles } from '../../src/cli/secret-files.ts'
@@ -56,11 +56,15 @@ export class SecurityFolder {
   }
 
   /** Requests a path over HTTPS as the administrator. */
-  async getJson ({ address }: Broker, path: string): Promise<unknown> {
+  async getText ({ address }: Pick<Broker, 'address'>, path: string): Promise<string> {
     const options = { ca: this.ca, auth: `admin:${this.adminPassword}`, agent: false }
     return await new Promise((resolve, reject) => {
-      get(`https://${address}${path}`, options, response => resolve(json(response))).on('error', reject)
+      get(`https://${address}${path}`, options, response => resolve(text(response))).on('error', reject)
     })
+  }
+
+  async getJson (broker: Pick<Broker, 'address'>, path: string): Promise<unknown> {
+    return JSON.parse(await this.getText(broker, path))
   }
 }
 
