@@ -23,7 +23,9 @@ function inMemory () {
     wallMs: () => seen.wallMs,
     writeChange: write,
     writeOther: write,
-    countLost: count => seen.lost += count
+    countLost: count => {
+      seen.lost += count
+    }
   })
   return { audit, seen, lines: () => seen.texts.splice(0).map(text => JSON.parse(text)) }
 }
