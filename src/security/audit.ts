@@ -37,7 +37,7 @@ export interface Denial {
 export interface Change {
   readonly api: string
   readonly resource: string
-  /** What was changed, if the API and the resource do not say it. */
+  /** Describes the change, if the API and the resource do not. */
   readonly detail?: string | undefined
   /** The name of the error, if the change failed. */
   readonly failure?: string | undefined
