@@ -1,7 +1,9 @@
 /** How two answers are compared, and that the page's table can be read. */
 import t from 'tap'
+import { rules } from '../../../src/net/kafka/rights/rules.ts'
 import { routedApis } from '../../../src/net/kafka/routes.ts'
-import { apis } from '../../../src/protocol/apis.ts'
+import { type ApiName, apis } from '../../../src/protocol/apis.ts'
+import { kafkaCases } from '../../security/rights/kafka-cases.ts'
 import { differencesOf, merged } from './differences.ts'
 import { flatten, type Run } from './flatten.ts'
 import { knownDifferences } from './known-differences.ts'
@@ -63,17 +65,22 @@ t.test('one line for what is the same in many versions, and for an element that 
 t.test('each API that RingMQ shares with Kafka is asked', t => {
   const requested = new Set(probes.map(({ api }) => api))
   t.same(routedApis.filter(name => apis[name].key < 10_000 && !requested.has(name)), [])
+  const tried = new Set(kafkaCases.map(({ api }) => api))
+  t.same(
+    Object.keys(rules).filter(name => apis[name as ApiName].key < 10_000 && !tried.has(name as ApiName)),
+    [],
+    'with ACLs'
+  )
   t.end()
 })
 
 t.test('each row of docs/reference/protocol.md is about a question that is asked', t => {
-  const known = knownDifferences()
-  t.ok(known.length > 10)
-  for (const { api, title } of known) {
-    t.ok(
-      probes.some(probe => probe.api === api && (title === '' || probe.title === title)),
-      `${api}, ${title}`
-    )
+  for (const [mark, asked] of [['differences', probes], ['differences with rights', kafkaCases]] as const) {
+    const known = knownDifferences(mark)
+    t.ok(known.length > 5)
+    for (const { api, title } of known) {
+      t.ok(asked.some(probe => probe.api === api && (title === '' || probe.title === title)), `${api}, ${title}`)
+    }
   }
   t.end()
 })

@@ -5,6 +5,8 @@ export interface Difference {
   readonly version: number
   readonly kafka: string
   readonly ringmq: string
+  /** The rights of the client, if the brokers check any. */
+  readonly grant?: string
 }
 
 export interface MergedDifference {
@@ -13,6 +15,8 @@ export interface MergedDifference {
   readonly versions: string
   readonly kafka: string
   readonly ringmq: string
+  /** The first with which the answers differed. */
+  readonly grant?: string
 }
 
 /** Elements that only one list has are named by the difference of the lists, and not told of again. */
@@ -50,8 +54,8 @@ function isOnlyInOne (path: string, ...responses: ReadonlyArray<ReadonlyMap<stri
 export function merged (differences: readonly Difference[]): MergedDifference[] {
   const same = Map.groupBy(differences, ({ path, kafka, ringmq }) => JSON.stringify([path, kafka, ringmq]))
   return [...same.values()].map(group => {
-    const { path, kafka, ringmq } = group[0]!
-    const [from, to] = [group[0]!.version, group.at(-1)!.version]
-    return { path, kafka, ringmq, versions: from === to ? `${from}` : `${from}–${to}` }
+    const { version: from, ...first } = group[0]!
+    const to = group.at(-1)!.version
+    return { ...first, versions: from === to ? `${from}` : `${from}–${to}` }
   })
 }

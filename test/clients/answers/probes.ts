@@ -41,6 +41,7 @@ const topicProbes: readonly Probe[] = [
     'a bad name': () => ({ topics: [{ name: 'a/b' }] }),
     'a topic twice': ({ topic }) => ({ topics: [{ name: topic }, { name: topic }] }),
     'by id': [({ topicId }) => ({ topics: [{ name: null, topicId }] }), { versions: [12, Infinity] }],
+    'by id, with an empty name': [({ topicId }) => ({ topics: [{ name: '', topicId }] }), { versions: [12, Infinity] }],
     'an unknown id': [() => ({ topics: [{ name: null, topicId: unknownId }] }), { versions: [12, Infinity] }],
     'id and name': [({ topic, topicId }) => ({ topics: [{ name: topic, topicId }] }), { versions: [12, Infinity] }],
     'authorized operations': [
@@ -974,6 +975,28 @@ const adminProbes: readonly Probe[] = [
     })
   }),
   ...of('deleteAcls', { all: () => ({ filters: [anyAcl] }) }),
+  ...of('describeUserScramCredentials', {
+    all: () => ({ users: null }),
+    'an unknown user, one twice': () => ({ users: [{ name: nowhere }, { name: 'anna' }, { name: 'anna' }] })
+  }),
+  ...of('alterUserScramCredentials', {
+    'an unknown user': () => ({ deletions: [{ name: nowhere, mechanism: 1 }], upsertions: [] })
+  }),
+  ...of('describeClientQuotas', {
+    all: () => ({ components: [], strict: false }),
+    'an unknown type': () => ({ components: [{ entityType: nowhere, matchType: 2 }], strict: false })
+  }),
+  ...of('alterClientQuotas', {
+    'only to see whether it could be': () => ({
+      entries: [{
+        entity: [{ entityType: 'user', entityName: 'anna' }],
+        ops: [{ key: 'producer_byte_rate', value: 1000, remove: false }]
+      }],
+      validateOnly: true
+    })
+  }),
+  ...of('saslHandshake', { 'without a login': () => ({ mechanism: 'PLAIN' }) }),
+  ...of('saslAuthenticate', { 'without a login': () => ({ authBytes: bytes('any') }) }),
   ...of('describeQuorum', {
     'of the metadata': () => ({ topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }] }),
     'of a topic': ({ topic }) => ({ topics: [{ name: topic, partitions: [{ index: 0 }] }] })

@@ -13,7 +13,7 @@ import type { ApiName, Apis } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Handler } from '../routes.ts'
 import type { Exchange } from '../session.ts'
-import type { Condition, Denial, Need } from './needs.ts'
+import { type Condition, type Denial, type Need, rightsOf } from './needs.ts'
 
 export type Request<Name extends ApiName> = RequestOf<Apis[Name]>
 export type Response<Name extends ApiName> = ResponseOf<Apis[Name]>
@@ -72,7 +72,7 @@ export function amended<Name extends ApiName> (
   change: (response: Response<Name>, exchange: Exchange, context: RequestContext) => Response<NoInfer<Name>>
 ): Rule<Name> {
   return next => (exchange, request, context) => {
-    if (context.gateway.rights!.restricts(exchange.session.caller)) {
+    if (rightsOf(context).restricts(exchange.session.caller)) {
       exchange.amend((response: Response<Name>) => change(response, exchange, context))
     }
     return next(exchange, request, context)

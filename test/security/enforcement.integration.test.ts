@@ -1,0 +1,215 @@
+/** What the rules do besides allowing and denying: sessions, revocation, the mode `migrate` and the audit log. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { type Acl, clusterResource, Operation, ResourceType } from '../../src/base/domain/acl.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import type { BrokerOptions } from '../../src/index.ts'
+import { apis } from '../../src/protocol/apis.ts'
+import { openClient, temporaryFolder } from '../broker/kit.ts'
+import type { RawClient } from '../broker/raw-client.ts'
+import {
+  append,
+  batchOf,
+  createTopic,
+  fetchFrom,
+  type FetchResponse,
+  messagesOf,
+  offsetAt,
+  readAll
+} from '../broker/requests.ts'
+import { until } from '../until.ts'
+import { openSecuredBroker, securityFolder } from './kit.ts'
+import { allowing, connectAs, createAcls, createUsers, deleteAcls } from './raw-users.ts'
+
+const { NONE, TOPIC_AUTHORIZATION_FAILED: denied, FETCH_SESSION_ID_NOT_FOUND } = ErrorCode
+const { Read, Write, Create, Describe, AlterConfigs } = Operation
+const forever = { maxWaitMs: 300_000, minBytes: 1 }
+const folder = await securityFolder(t)
+
+/** With one thread, a change of the ACLs is in effect once the administrator has its response. */
+async function open (t: Test, options: BrokerOptions = {}) {
+  const logDir = await temporaryFolder(t)
+  const broker = await openSecuredBroker(t, folder, { threads: 1, logDir, ...options })
+  const admin = await connectAs('admin', broker.address, folder)
+  t.teardown(() => admin.close())
+  const userWith = async (t: Test, user: string, acls: readonly Acl[]): Promise<RawClient> => {
+    await createUsers(admin, [user])
+    await createAcls(admin, acls)
+    const client = await connectAs(user, broker.address, folder)
+    t.teardown(() => client.close())
+    return client
+  }
+  /** Waits for a line of the audit log that has all of these words. */
+  const audited = async (...words: string[]): Promise<string> => {
+    const find = (): string | undefined =>
+      readFileSync(join(logDir, 'audit.log'), 'utf8').split('\n').find(line => words.every(word => line.includes(word)))
+    await until(() => find() !== undefined, `the audit log has ${words.join(' ')}`)
+    return find()!
+  }
+  return { broker, admin, userWith, audited }
+}
+
+const errorsOf = ({ topics }: FetchResponse): number[] => topics.map(({ partitions }) => partitions[0]!.errorCode)
+
+const { admin, userWith, audited } = await open(t, { securitySuperUsers: ['User:root'] })
+await createTopic(admin, 'open')
+const secretId = await createTopic(admin, 'secret')
+await append(admin, 'secret', 0, batchOf(['hidden']))
+
+t.test('a denied batch is not stored, and an allowed one in the same request is', async t => {
+  await createTopic(admin, 'written')
+  const client = await userWith(t, 'writer', [allowing('writer', Write, 'written')])
+  const topics = ['secret', 'written'].map(name => ({ name, partitions: [{ index: 0, records: batchOf(['new']) }] }))
+  const response = await client.call(apis.produce, 9, { acks: -1, timeoutMs: 30_000, topics })
+  t.same(response.topics.map(({ name, partitions }) => [name, partitions[0]!.errorCode]), [
+    ['secret', denied],
+    ['written', NONE]
+  ])
+  t.match(response.topics[0]!.partitions[0]!.errorMessage, /Write on this Topic/)
+  await audited('User:writer', 'produce', 'Write', 'Topic:secret')
+
+  client.send(apis.produce, 9, { acks: 0, timeoutMs: 30_000, topics })
+  await client.closed
+  await until(async () => (await readAll(admin, 'written')).length === 2, 'the batch with acks=0 is stored too')
+  t.same((await readAll(admin, 'secret')).map(({ value }) => value), ['hidden'])
+})
+
+t.test('with acks=0, a client whose only batch is denied is disconnected without a response', async t => {
+  const client = await userWith(t, 'silent', [])
+  client.socket.on('data', () => t.fail('there is a response'))
+  const topics = [{ name: 'secret', partitions: [{ index: 0, records: batchOf(['new']) }] }]
+  client.send(apis.produce, 9, { acks: 0, timeoutMs: 30_000, topics })
+  await client.closed
+})
+
+t.test('a fetch session never holds a denied partition', async t => {
+  const client = await userWith(t, 'reader', [allowing('reader', Read, 'open')])
+  const mixed = await fetchFrom(client, [{ topic: 'open' }, { topic: 'secret' }], { sessionEpoch: 0 })
+  t.same([mixed.sessionId, errorsOf(mixed)], [0, [NONE, denied]])
+
+  for (const added of [[{ topic: 'secret' }], [{ topic: 'open' }, { topic: 'secret' }]]) {
+    const { sessionId } = await fetchFrom(client, [{ topic: 'open' }], { sessionEpoch: 0 })
+    t.ok(sessionId > 0)
+    const response = await fetchFrom(client, added, { sessionId, sessionEpoch: 1 })
+    t.same([response.sessionId, errorsOf(response)], [0, [denied]])
+    for (const sessionEpoch of [1, 2]) {
+      t.equal((await fetchFrom(client, [], { sessionId, sessionEpoch })).errorCode, FETCH_SESSION_ID_NOT_FOUND)
+    }
+  }
+  const unknown = await fetchFrom(client, [{ topicId: 'f'.repeat(32) }], { version: 13, sessionEpoch: 0 })
+  t.same([unknown.sessionId, errorsOf(unknown)], [0, [ErrorCode.UNKNOWN_TOPIC_ID]], 'nor an id that may become one')
+})
+
+t.test('a revocation ends the session and the waiting fetch of an open connection', async t => {
+  const acl = allowing('revoked', Read, 'secret')
+  const client = await userWith(t, 'revoked', [acl])
+  const from = [{ topicId: secretId, offset: 1 }]
+  const { sessionId } = await fetchFrom(client, from, { version: 13, sessionEpoch: 0 })
+  const waiting = fetchFrom(client, [], { version: 13, sessionId, sessionEpoch: 1, ...forever })
+  await offsetAt(admin, 'secret', -1)
+  await deleteAcls(admin, [acl])
+  await append(admin, 'secret', 0, batchOf(['later']))
+  t.same((await waiting).topics, [])
+  const next = await fetchFrom(client, [], { version: 13, sessionId, sessionEpoch: 2 })
+  t.equal(next.errorCode, FETCH_SESSION_ID_NOT_FOUND)
+  t.same(errorsOf(await fetchFrom(client, from, { version: 13, sessionEpoch: 0 })), [denied])
+})
+
+t.test('a long poll that a revocation ends has the error for the revoked topic alone', async t => {
+  await createTopic(admin, 'polled')
+  const revoked = [allowing('poller', Read, 'polled'), allowing('poller', Write, 'polled')]
+  const kept = [allowing('poller', Read, 'open'), allowing('poller', Write, 'shop', ResourceType.TransactionalId)]
+  const client = await userWith(t, 'poller', [...revoked, ...kept])
+  const fetched = fetchFrom(client, [{ topic: 'open' }, { topic: 'polled' }], forever)
+  const topics = [{ name: 'polled', partitions: [{ index: 0 }] }]
+  const checked = client.call(apis.halfCheck, 0, { groupId: 'shop', ...forever, topics })
+  await offsetAt(admin, 'polled', -1)
+  await deleteAcls(admin, revoked)
+  t.same(errorsOf(await fetched), [NONE, denied])
+  t.equal((await checked).topics[0]!.partitions[0]!.errorCode, denied)
+})
+
+t.test('a delayed message is delivered after its producer has lost the right', async t => {
+  await createTopic(admin, 'promised')
+  const acl = allowing('promiser', Write, 'promised')
+  const client = await userWith(t, 'promiser', [acl])
+  const records = batchOf([], { records: [{ value: 'kept', headers: [{ key: 'ringmq-delay-ms', value: '3600000' }] }] })
+  const partitions = [{ index: 0, records }]
+  const stored = await client.call(apis.delayedProduce, 0, {
+    timeoutMs: 30_000,
+    topics: [{ name: 'promised', partitions }]
+  })
+  await deleteAcls(admin, [acl])
+  const messages = [{ offset: stored.topics[0]!.partitions[0]!.baseOffset, dueMs: 1 }]
+  t.same(await messagesOf(admin, 'promised'), [])
+  await admin.call(apis.delayedReschedule, 0, { topics: [{ name: 'promised', partitions: [{ index: 0, messages }] }] })
+  await until(async () => (await messagesOf(admin, 'promised')).length === 1)
+})
+
+t.test('internal topics stay closed, but anybody may look up the leader of the job queue', async t => {
+  const client = await userWith(t, 'worker', [])
+  const job = { tube: 'any', priority: 1, ttrMs: 1000, body: new Uint8Array(1) }
+  await until(async () => (await admin.call(apis.jobPut, 0, { jobs: [job] })).errorCode === NONE)
+  const named = await client.call(apis.metadata, 12, { topics: [{ name: '__jobs' }, { name: '__consumer_offsets' }] })
+  t.same(named.topics.map(({ errorCode, partitions }) => [errorCode, partitions.length]), [[NONE, 1], [denied, 0]])
+  t.same((await client.call(apis.metadata, 12, { topics: null })).topics, [])
+  t.equal((await append(admin, '__jobs', 0, batchOf(['forged']))).errorCode, denied)
+})
+
+t.test('a denied request creates no topic', async t => {
+  const client = await userWith(t, 'looker', [allowing('looker', Describe, 'wished')])
+  t.equal((await client.call(apis.metadata, 12, { topics: [{ name: 'wished' }] })).topics[0]!.errorCode, denied)
+  await client.call(apis.findCoordinator, 4, { keyType: 1, coordinatorKeys: ['any'] })
+  const names = (await admin.call(apis.metadata, 12, { topics: null })).topics.map(({ name }) => name)
+  t.same(names.filter(name => name === 'wished' || name === '__transactions'), [])
+})
+
+t.test('a super user needs no ACL', async t => {
+  const client = await userWith(t, 'root', [])
+  t.same(errorsOf(await fetchFrom(client, [{ topic: 'secret' }])), [NONE])
+})
+
+t.test('the audit log has each change with its outcome, even if the client does not wait for it', async t => {
+  const client = await userWith(t, 'operator', [
+    allowing('operator', Create, '*'),
+    allowing('operator', AlterConfigs, 'open'),
+    allowing('operator', AlterConfigs, clusterResource, ResourceType.Cluster)
+  ])
+  await client.call(apis.alterConfigs, 2, {
+    resources: [
+      { resourceType: 2, resourceName: 'open', configs: [{ name: 'retention.ms', value: '7777777' }] },
+      { resourceType: 4, resourceName: '', configs: [{ name: 'ssl.key.password', value: 'hunter2' }] }
+    ],
+    validateOnly: false
+  })
+  await audited('User:operator', 'alterConfigs', 'Topic:open', 'retention.ms=7777777')
+  t.notMatch(await audited('User:operator', 'ssl.key.password', 'INVALID_REQUEST'), 'hunter2')
+
+  const topics = ['unseen', 'open'].map(name => ({ name, numPartitions: 1, replicationFactor: 1 }))
+  client.send(apis.createTopics, 7, { topics })
+  // The broker closes the connection at this malformed frame, before the controller has replied.
+  client.socket.write(Buffer.from([0, 0, 0, 1, 0]))
+  await client.closed
+  await audited('User:operator', 'createTopics', 'Topic:open', 'TOPIC_ALREADY_EXISTS')
+  t.notMatch(await audited('User:operator', 'createTopics', 'Topic:unseen'), /[A-Z]+_[A-Z]+/)
+})
+
+t.test('migrate serves and records what it would deny, except changes to users, ACLs and quotas', async t => {
+  const { broker, admin, audited } = await open(t, { securityMode: 'migrate' })
+  await createTopic(admin, 'orders')
+  const client = await openClient(t, broker)
+  t.equal((await append(client, 'orders', 0, batchOf(['one']))).errorCode, NONE)
+  await audited('User:ANONYMOUS', 'Write', 'Topic:orders')
+  await createTopic(client, 'more')
+  await audited('User:ANONYMOUS', 'Create', 'Topic:more')
+  t.equal((await client.call(apis.metadata, 12, { topics: null })).topics.length, 2)
+
+  const refusal = /CLUSTER_AUTHORIZATION_FAILED/
+  await t.rejects(createUsers(client, ['planted']), refusal)
+  await t.rejects(createAcls(client, [allowing('ANONYMOUS', Operation.All, '*')]), refusal)
+  await t.rejects(deleteAcls(client, [allowing('ANONYMOUS', Operation.All, '*')]), refusal)
+  const entries = [{ entity: [{ entityType: 'user', entityName: null }], ops: [] }]
+  const quotas = await client.call(apis.alterClientQuotas, 1, { entries, validateOnly: false })
+  t.equal(quotas.entries[0]!.errorCode, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+})

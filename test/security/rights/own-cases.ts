@@ -1,0 +1,140 @@
+/** The rights that RingMQ's own APIs need. */
+import { Operation, ResourceType } from '../../../src/base/domain/acl.ts'
+import { batchOf } from '../../broker/requests.ts'
+import { timeoutMs } from '../../clients/answers/probe.ts'
+import { type Case, casesOf, type Facts } from './case.ts'
+import { topicsWith } from './kafka-cases.ts'
+import type { Scene, Target } from './scene.ts'
+
+const byId = (facts: Facts): Facts => ({ ...facts, listed: facts.listed.map(({ topicId }) => ({ name: '', topicId })) })
+const batch = { index: 0, records: batchOf(['one']) }
+const message = { index: 0, messages: [{ offset: 999, dueMs: 0 }] }
+
+const writes = { needs: ['Topic Write'], each: 'Topic' } as const
+
+const pendingCases = [
+  ...(['delayedProduce', 'halfPrepare'] as const).flatMap(api =>
+    casesOf(api, {
+      'by name': { ...writes, request: facts => ({ timeoutMs, topics: topicsWith(facts, batch) }) },
+      'by id': { ...writes, request: facts => ({ timeoutMs, topics: topicsWith(byId(facts), batch) }) }
+    })
+  ),
+  ...(['delayedCancel', 'delayedReschedule', 'halfCommit', 'halfRollback'] as const).flatMap(api =>
+    casesOf(api, { 'a message': { ...writes, request: facts => ({ topics: topicsWith(facts, message) }) } })
+  ),
+  ...casesOf('delayedQuery', {
+    'a message': {
+      needs: [['Topic Read', 'Topic Write']],
+      each: 'Topic',
+      request: facts => ({ topics: topicsWith(facts, message) })
+    }
+  }),
+  ...(['delayedList', 'halfState'] as const).flatMap(api =>
+    casesOf(api, {
+      messages: {
+        needs: ['Topic Read'],
+        each: 'Topic',
+        request: facts => ({ limit: 1, topics: topicsWith(facts, { index: 0 }) })
+      },
+      totals: {
+        needs: ['Topic Describe'],
+        each: 'Topic',
+        request: facts => ({ limit: 0, topics: topicsWith(facts, { index: 0 }) })
+      }
+    })
+  ),
+  ...casesOf('halfCheck', {
+    'a poll': {
+      needs: ['TransactionalId Write', 'Topic Write'],
+      each: 'Topic',
+      request: facts => ({ groupId: facts.name, maxWaitMs: 0, topics: topicsWith(facts, { index: 0 }) })
+    }
+  })
+]
+
+const orderedCases = [
+  ...casesOf('orderedSlots', {
+    'some slots': { needs: ['Topic Write'], request: ({ topicId }) => ({ topicId, slots: [1] }) },
+    'the whole table': { needs: ['Topic Describe'], request: ({ name }) => ({ name, slots: [] }) }
+  }),
+  ...casesOf('orderedProduce', {
+    'a group': {
+      ...writes,
+      request: ({ listed }) => ({
+        timeoutMs,
+        topics: listed.map(({ name }) => ({ name, groups: [{ messageGroup: 'one', records: batch.records }] }))
+      })
+    }
+  })
+]
+
+const prepare = async (scene: Scene): Promise<Target> => await scene.job()
+const findsJob = ({ jobs }: { readonly jobs: readonly unknown[] }): boolean => jobs.length > 0
+const isDone = ({ jobs }: { readonly jobs: ReadonlyArray<{ isDone: boolean }> }): boolean => jobs[0]!.isDone
+const delayed = 1
+
+/** A job that the client may not touch looks absent. */
+const jobCases = [
+  ...casesOf('jobFind', {
+    'by id': { needs: ['Tube Describe'], prepare, request: ({ jobId }) => ({ id: jobId }), shows: findsJob },
+    'by id, with its body': {
+      needs: ['Tube Read'],
+      prepare,
+      request: ({ jobId }) => ({ id: jobId, withBody: true }),
+      shows: findsJob
+    },
+    'by tube': { needs: ['Tube Describe'], request: ({ name }) => ({ tube: name, state: delayed }) },
+    'by tube, with bodies': {
+      needs: ['Tube Read'],
+      request: ({ name }) => ({ tube: name, state: delayed, withBody: true })
+    }
+  }),
+  ...casesOf('jobPut', {
+    'a job': {
+      needs: ['Tube Write'],
+      request: ({ name }) => ({ jobs: [{ tube: name, priority: 1, ttrMs: 60_000, body: new Uint8Array(1) }] })
+    }
+  }),
+  ...casesOf('jobReserve', {
+    'from a tube': { needs: ['Tube Read'], request: ({ name }) => ({ tubes: [`${name}-empty`], token: 1 }) },
+    'by id': { needs: ['Tube Read'], prepare, request: ({ jobId }) => ({ id: jobId, token: jobId! }), shows: findsJob }
+  }),
+  ...casesOf('jobFinish', {
+    delete: {
+      needs: ['Tube Delete'],
+      prepare,
+      request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 0 }] }),
+      shows: isDone
+    },
+    kick: { needs: ['Tube Alter'], prepare, request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 1 }] }), shows: isDone }
+  }),
+  ...casesOf('jobTubes', {
+    all: {
+      needs: ['Tube Describe'],
+      lists: 'Tube',
+      request: () => ({}),
+      shows: ({ tubes }, name) => tubes.some(tube => tube.name === name)
+    },
+    one: { needs: ['Tube Describe'], request: ({ name }) => ({ tube: name }) },
+    kick: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name, kick: 1 }) },
+    pause: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name, pauseMs: 0 }) }
+  })
+]
+
+const question = { resourceType: ResourceType.Topic, resourceName: 'any', operation: Operation.Read }
+
+const clusterCases = [
+  ...casesOf('clusterStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
+  ...casesOf('drainBroker', {
+    'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, drain: true }) }
+  }),
+  ...casesOf('whoAmI', { oneself: { needs: [], request: () => ({}) } }),
+  ...casesOf('securityStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
+  ...casesOf('explainAccess', {
+    oneself: { needs: [], request: () => question },
+    'another user': { needs: ['Cluster Describe'], request: () => ({ ...question, principal: 'User:nobody' }) },
+    'another host': { needs: ['Cluster Describe'], request: () => ({ ...question, host: '192.0.2.1' }) }
+  })
+]
+
+export const ownCases: readonly Case[] = [...pendingCases, ...orderedCases, ...jobCases, ...clusterCases]
