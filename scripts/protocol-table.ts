@@ -17,7 +17,8 @@ function apiTable (): string {
   const rows = list.map(api => {
     const { key, name, versions: [first, last], advertisedFrom, flexibleSince } = api
     const advertised = advertisedFrom === first ? '' : `; advertised from ${advertisedFrom}`
-    const offered = !(routedApis as readonly string[]).includes(name) ? 'not yet' : key < ownApiKey ? 'yes' : 'no'
+    const isRouted = (routedApis as readonly string[]).includes(name)
+    const offered = name.startsWith('sasl') ? 'with security' : !isRouted ? 'not yet' : key < ownApiKey ? 'yes' : 'no'
     return `| ${key} | [\`${name}\`](#${name.toLowerCase()}) | ${first}–${last}${advertised} | ${
       flexibleSince <= last ? `${flexibleSince}+` : 'none'
     } | ${offered} |`

@@ -7,7 +7,7 @@ import type { SaslMechanism } from '../sasl/mechanisms.ts'
  */
 export type LoginMechanism = SaslMechanism | 'certificate' | 'listener' | 'none'
 
-/** What is known about a connection before its login. */
+/** The facts about a connection that are known before its login. */
 export interface Origin {
   /** The client's IP address, without port or brackets. An IPv4 address is never in its IPv6 form. */
   readonly host: string

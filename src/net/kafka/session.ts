@@ -61,7 +61,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   fetchSession: FetchSession | undefined
   readonly redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
-  /** Who sends the requests. It is final before the first request reaches a handler. */
+  /** The identity of the client. It is final before the first request reaches a handler. */
   caller: Caller
   login: SessionLogin | undefined
   /** Applies the client's quotas. Undefined if security is off. */

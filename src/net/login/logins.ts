@@ -129,8 +129,8 @@ export class Logins {
   }
 
   /**
-   * Returns who a client is without a password or token: by its certificate, or by its listener. The mechanism is
-   * `none` if neither says. The caller must check that against `listener.login`, and must check {@link isReady}.
+   * Returns the identity that a client has from its certificate or its listener. Without one, the mechanism is
+   * `none`. The protocol must check that against `listener.login`, and must check {@link isReady}.
    */
   identify (connection: Pick<Connection, 'remote' | 'channel'>, listener: ListenerConfig): Caller {
     const origin = originOf(connection, listener.name)

@@ -13,7 +13,7 @@ function open (shared = createSharedSlots(2), thread = 0) {
   /** Occupies the queue until the result is called. */
   const block = (): () => void => {
     const { promise, resolve } = Promise.withResolvers<void>()
-    void queue.run('blocker', 0, async () => await promise)
+    queue.run('blocker', 0, async () => await promise).catch(t.threw)
     return resolve
   }
   return { queue, time, ask, block }

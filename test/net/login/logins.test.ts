@@ -49,7 +49,9 @@ class Kit {
         metrics: this.metrics,
         audit: { ...noAudit, login: (_client, { failure }) => this.failures.push(failure) },
         clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
-        sleep: async ms => void this.sleeps.push(ms),
+        sleep: async ms => {
+          this.sleeps.push(ms)
+        },
         slots: { areAllTaken: false, take: () => ++this.checks > 0 && slots.take(), release: () => slots.release() }
       }
     )
@@ -96,7 +98,9 @@ t.test('a wrong password and an unknown user differ only in the audit log', asyn
 t.test('an unknown user has the same salt on every broker, and it looks like a real one', async t => {
   const saltOf = async (user: string): Promise<string> => {
     let salt = ''
-    await new Kit().scram(user, 'x', challenge => salt = atob(/,s=(.*),i=4096$/.exec(challenge)![1]!))
+    await new Kit().scram(user, 'x', challenge => {
+      salt = atob(/,s=(.*),i=4096$/.exec(challenge)![1]!)
+    })
     t.match(salt, /^[\da-z]{20,26}$/)
     return salt
   }
@@ -152,7 +156,7 @@ t.test('a starting broker admits only the administrator, and tells no other clie
   t.same(await Promise.all([...others, kit.token(issuer.token('a'))]), Array(5).fill('unavailable'))
   const alice = { user: 'alice', password: 'first' }
   t.equal(outcomeOf(await kit.logins.byPassword(origin, alice, { mayBeStale: true })), 'User:alice')
-  t.equal(await kit.scram('new', 'x', () => kit.users.isCurrent = true), 'unavailable', 'its challenge was outdated')
+  t.equal(await kit.scram('new', 'x', () => (kit.users.isCurrent = true)), 'unavailable', 'its challenge was outdated')
   t.equal(await kit.scram('alice', 'first'), 'User:alice')
   t.equal(await new Kit({ isCurrent: false, isEnforced: false }).scram('alice', 'first'), 'User:alice', 'migrate')
 })

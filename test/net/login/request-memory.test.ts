@@ -10,7 +10,7 @@ t.test('a principal holds at most half, and waits without delaying others', asyn
   const second = memory.join('greedy')
   t.equal(second.acquire(1), undefined, 'all its connections count together')
   let served: Uint8Array | undefined
-  t.ok(second.wait({ memoryFree: () => served = second.acquire(1) }, 1, 1))
+  t.ok(second.wait({ memoryFree: () => (served = second.acquire(1)) }, 1, 1))
   const modest = memory.join('modest')
   for (let count = 0; count < 2000; count++) modest.release(modest.acquire(32 * kib)!)
   t.equal(served, undefined)

@@ -43,6 +43,26 @@ const records = Uint8Array.of(0xde, 0xad, 0xbe, 0xef)
 
 export const requests: readonly GoldenRequest[] = [
   {
+    api: apis.saslHandshake,
+    version: 1,
+    correlationId: 1,
+    clientId: null,
+    message: { mechanism: 'PLAIN' },
+    frame: frame(`
+      0011 0001 00000001 ffff   | key, version, correlation id, no client id
+      0005 504c41494e           | mechanism`)
+  },
+  {
+    api: apis.saslAuthenticate,
+    version: 2,
+    correlationId: 2,
+    clientId: null,
+    message: { authBytes: Uint8Array.of(0, 0x61, 0, 0x62) },
+    frame: frame(`
+      0024 0002 00000002 ffff 00   | key, version, correlation id, no client id, tags
+      05 00610062 00               | the message, tags`)
+  },
+  {
     api: apis.apiVersions,
     version: 0,
     correlationId: 1,
@@ -895,6 +915,24 @@ export const requests: readonly GoldenRequest[] = [
 ]
 
 export const responses: readonly GoldenResponse[] = [
+  {
+    api: apis.saslHandshake,
+    version: 1,
+    correlationId: 1,
+    message: { errorCode: 33, mechanisms: ['PLAIN'] },
+    frame: frame(`
+      00000001 0021              | correlation id, error
+      00000001 0005 504c41494e   | one mechanism`)
+  },
+  {
+    api: apis.saslAuthenticate,
+    version: 2,
+    correlationId: 2,
+    message: { errorCode: 0, errorMessage: null, authBytes: Uint8Array.of(0x76), sessionLifetimeMs: 60000 },
+    frame: frame(`
+      00000002 00 0000 00         | correlation id, tags, no error, no error message
+      02 76 000000000000ea60 00   | the message, the lifetime, tags`)
+  },
   {
     api: apis.apiVersions,
     version: 0,

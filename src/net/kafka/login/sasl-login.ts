@@ -38,7 +38,7 @@ const noBytes = new Uint8Array(0)
 
 type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
 
-/** What the logins of a thread share. */
+/** The services that the logins of a thread share. */
 export interface SaslParts {
   readonly logins: Logins
   readonly gateway: Gateway
@@ -195,7 +195,7 @@ export class SaslLogin implements SessionLogin {
     exchange.respond(response)
   }
 
-  /** A bare message has no room for an error, so the closed connection is the only sign of a rejection. */
+  /** A bare message has no field for an error, so the closed connection is the only sign of a rejection. */
   #sendBare (step: Answer): void {
     if (step.kind === 'rejected') return
     const frame = Buffer.alloc(lengthBytes + step.message.length)

@@ -1,0 +1,48 @@
+/** A broker that was down while a user was deleted must not let that user in, even if it starts without a quorum. */
+import t from 'tap'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { RingMQ } from '../../src/index.ts'
+import { apis } from '../../src/protocol/apis.ts'
+import { temporaryFolder } from '../broker/kit.ts'
+import { RawClient } from '../broker/raw-client.ts'
+import { until } from '../until.ts'
+import { openSecuredCluster, securityFolder } from './kit.ts'
+import { logIn } from './raw-login.ts'
+
+const folder = await securityFolder(t)
+const certificate = await folder.clientCertificate('service')
+const brokers = await openSecuredCluster(t, folder, {
+  logDir: await temporaryFolder(t),
+  listeners: [{ name: 'default', auth: ['certificate', 'scram-sha-256'] }]
+})
+
+/** Runs `use` on a new connection to the third broker. */
+async function outcomeOf (use: (client: RawClient) => Promise<{ errorCode: number }>): Promise<number | 'closed'> {
+  const client = await RawClient.connectTls(brokers.running.get(2)!.address, { ca: folder.ca, ...certificate })
+  return await use(client).then(({ errorCode }) => errorCode, () => 'closed' as const).finally(() => client.close())
+}
+const byPassword = async (user: string, password = 'secret') =>
+  await outcomeOf(async client => await logIn(client, 'SCRAM-SHA-256', user, password))
+const byCertificate = async () => await outcomeOf(async client => await client.call(apis.whoAmI, 0, {}))
+
+t.test('until it has reached the controller, a broker admits only the administrator', async t => {
+const mq = new RingMQ({ brokers: [brokers.running.get(0)!.address], ...folder.login() })
+t.teardown(async () => await mq.close())
+for (const user of ['kept', 'deleted']) await mq.admin().setUser(user, { password: 'secret' })
+await until(async () => await byPassword('deleted') === 0)
+await brokers.stop(2)
+await mq.admin().deleteUser('deleted')
+await mq.close()
+await Promise.all([brokers.stop(0), brokers.stop(1)])
+
+await brokers.start(2)
+t.equal(await byPassword('admin', folder.adminPassword), 0)
+t.same([await byPassword('deleted'), await byPassword('kept'), await byCertificate()], ['closed', 'closed', 'closed'])
+
+await brokers.start(0)
+await until(async () => await byPassword('kept') === 0)
+t.same([await byPassword('deleted'), await byCertificate()], [ErrorCode.SASL_AUTHENTICATION_FAILED, 0])
+
+await brokers.stop(0)
+t.equal(await byPassword('kept'), 0, 'a broker that loses the controller later keeps its users')
+})
