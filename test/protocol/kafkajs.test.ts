@@ -366,7 +366,9 @@ t.test('it reads our responses', async t => {
       const response = require(join(folder, 'response.js')) as Decoder | ((about: object) => Decoder)
       const { decode } = typeof response === 'function' ? response({ topics: [] }) : response
       const { message, bytes } = responseSample(api, version, (name, value) => name === 'records' ? null : value)
-      const decoded = await decode(bytes)
+      const decoded = await decode(bytes) as { authBytes?: Buffer }
+      // It puts the length before a SASL message again.
+      decoded.authBytes &&= decoded.authBytes.subarray(4)
       t.strictSame(missingLeaves(message, decoded), [], `${api.name} ${version}`)
       read++
     }
