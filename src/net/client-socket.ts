@@ -45,8 +45,6 @@ export interface PeerCertificate {
 export interface Channel {
   readonly isTls: boolean
   readonly peerCertificate?: PeerCertificate | undefined
-  /** Whether the client uses plaintext where TLS is required. Such a client gets only `GET /health`. */
-  readonly isHealthOnly?: boolean
 }
 
 /** Takes the place of a raw handle once a listener has read the first bytes, and any TLS handshake has ended. */

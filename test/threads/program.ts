@@ -11,6 +11,8 @@ import type { ActorSpec, Program } from '../../src/runtime/program.ts'
 
 export interface Init {
   readonly board: SharedArrayBuffer
+  /** A word that each thread counts up when it gets this data. */
+  readonly seen?: number
 }
 
 /** Words of the board; each actor of a test gets one of its own to count up. */
@@ -251,7 +253,12 @@ export const program: Program<Init> = {
   codecs: [dataCodec],
   open: async ({ init }) => {
     const board = new Int32Array(init.board)
+    const update = ({ seen }: Init): void => {
+      if (seen !== undefined) post(board, seen)
+    }
+    update(init)
     return {
+      update,
       factories: {
         network: async () => ({ receive: () => {} }),
         echo: async () => new Echo(),

@@ -99,6 +99,19 @@ t.test('a thread that exits in the middle of traffic is replaced', async t => {
   await breakThread(t, 'exit', ['thread-exited', 'thread-replaced'])
 })
 
+t.test('new data reaches the threads that run, and those that replace them', async t => {
+  const { supervisor, board, heard } = await start(t, { silentMs: 60_000 })
+  await supervisor.update({ board: board.buffer, seen: 0 })
+  t.equal(board[0], 2)
+  const far = await supervisor.place('far', { type: 'echo' }, thread(1))
+  const [exited, replaced] = [once(heard, 'thread-exited'), once(heard, 'thread-replaced')]
+  await supervisor.place('poke', { type: 'poke', target: far, message: { kind: 'exit' } } as PokeSpec, thread(0))
+  await exited
+  await supervisor.update({ board: board.buffer, seen: 1 })
+  await replaced
+  t.same([board[0], board[1]], [2, 2])
+})
+
 t.test('a thread that exhausts its heap is replaced', async t => {
   const { events } = await breakThread(t, 'nibble', ['thread-exited', 'thread-replaced'], {
     // Collecting garbage to the last also looks like silence, for a while.

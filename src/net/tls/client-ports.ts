@@ -12,7 +12,10 @@ import { commonNameOf, subjectOf } from './subject.ts'
 export const recheckMs = 60_000
 const trustChanged = 'the authorities or revocation lists have changed, so the client must connect again'
 
-/** The first letters of GET and HEAD. No Kafka request begins with them, because its length would exceed a gigabyte. */
+/**
+ * The first letters of GET and HEAD, which pass where TLS is required, because the HTTP server then serves only
+ * `/health`. No Kafka request begins with them: its length would exceed a gigabyte.
+ */
 const healthInitials = ['G', 'H'].map(letter => letter.charCodeAt(0))
 
 const remedies: Partial<Record<string, string>> = {
@@ -46,8 +49,8 @@ export class ClientPorts {
     return {
       server: () => this.#server(certificate),
       plaintext: first => {
-        if (listener.tls !== 'required') return { isTls: false }
-        if (protocol !== 'jobs' && healthInitials.includes(first!)) return { isTls: false, isHealthOnly: true }
+        const mayBeProbe = protocol !== 'jobs' && healthInitials.includes(first!)
+        if (listener.tls !== 'required' || mayBeProbe) return { isTls: false }
         return `the client speaks plaintext, and the listener ${name} requires TLS; turn TLS on in the client` +
           (protocol === 'kafka' ? ' (security.protocol=SASL_SSL)' : '')
       },

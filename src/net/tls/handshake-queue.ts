@@ -55,7 +55,10 @@ export class HandshakeQueue {
     this.#waiting.delete(handshake.host, handshake)
   }
 
-  readonly #serve = (): void => {
+  readonly #serve = (): void => this.#giveTurn(this.#scheduler.clock.monotonicMs() + burstMs)
+
+  /** Gives turns until a rest is due. At `yieldAt` the event loop runs in any case, however slow the turns were. */
+  #giveTurn (yieldAt: number): void {
     this.#isServing = this.#waiting.count > 0
     if (!this.#isServing) return
     const { clock } = this.#scheduler
@@ -66,6 +69,7 @@ export class HandshakeQueue {
       this.#scheduler.later(waitMs, this.#serve)
       return
     }
+    if (now >= yieldAt) return this.#scheduler.afterTurn(this.#serve)
     const next = this.#waiting.takeNext()!
     if (longest !== undefined) {
       this.#reading.delete(longest)
@@ -80,7 +84,7 @@ export class HandshakeQueue {
     process.nextTick(() => {
       const costMs = Math.min(Math.max(clock.monotonicMs() - now, isFirst ? firstTurnMsMin : 0), turnMsMax)
       this.#restUntil = Math.max(this.#restUntil, now - burstMs / timeShare) + costMs / timeShare
-      this.#serve()
+      this.#giveTurn(yieldAt)
     })
   }
 }

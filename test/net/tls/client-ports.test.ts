@@ -91,13 +91,13 @@ t.test('an optional port serves TLS and plaintext, each from its first byte', as
   t.equal(row.at(metrics.tlsHandshakes), 2)
 })
 
-t.test('where TLS is required, plaintext passes only as a request for the health page', async t => {
+t.test('where TLS is required, plaintext passes only as an HTTP request that could be a probe', async t => {
   const { plain, channels, lines, metrics: row } = await setUp(t)
   for (const text of ['\0\0\0\x10', 'POST /api']) t.equal(await echo(plain(), text), undefined)
   t.match(lines, [/the listener main requires TLS.*SASL_SSL/])
   t.equal(row.at(metrics.tlsRejections), 2)
   t.equal(await echo(plain(), 'GET /health'), 'GET /health')
-  t.strictSame(channels, [{ isTls: false, isHealthOnly: true }])
+  t.strictSame(channels, [{ isTls: false }])
   const jobs = await setUp(t, { protocol: 'jobs' })
   t.equal(await echo(jobs.plain(), 'GET /health'), undefined)
 })

@@ -74,6 +74,13 @@ t.test('a hello that is held back counts too, and an interrupted turn does not s
   t.equal(await interrupted.run(), 1002)
 })
 
+t.test('the event loop runs between slow turns', async t => {
+  const { add, run, begun } = setUp()
+  for (let i = 0; i < 3; i++) add('a', { costMs: 100 })
+  await run(0)
+  t.equal(begun.length, 1)
+})
+
 t.test('addresses take turns, and a connection that has closed gets none', async t => {
   const { queue, add, run, begun } = setUp()
   for (let i = 0; i < 4; i++) add('flood')
