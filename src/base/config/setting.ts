@@ -202,8 +202,8 @@ export const endpoints: Kind<readonly string[]> = {
       v.maxLength(1000)
     ) as unknown as v.GenericSchema<unknown, readonly string[]>
   ),
-  allowed:
-    'a list of HOST:PORT (IPv6 addresses in brackets; https://HOST:PORT for etcd with TLS), or one comma-separated string'
+  allowed: 'a list of HOST:PORT (IPv6 addresses in brackets; https://HOST:PORT for etcd with TLS), ' +
+    'or one comma-separated string'
 }
 /** A list of addresses whose ports are optional. */
 export const brokers: Kind<readonly string[]> = {

@@ -57,7 +57,7 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
 /** Formats a value as it could be written in a configuration file. */
 function asWritten (value: unknown, unit: Setting['unit']): string {
   if (Array.isArray(value) && value.some(item => typeof item === 'object' || String(item).includes(','))) {
-    return value.map(item => `- ${JSON.stringify(item)}`).join('\n')
+    return JSON.stringify(value)
   }
   if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
   return unit === 'ms' ? exactDuration(value) : exactSize(value)
