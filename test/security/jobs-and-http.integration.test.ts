@@ -13,6 +13,7 @@ import type { Identity } from '../../src/cli/security/authority.ts'
 import { type Broker, RingMQ } from '../../src/index.ts'
 import { BrokerStorage, JobQueue } from '../../src/jobs/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
+import { Brokers } from '../broker/brokers.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import type { RawClient } from '../broker/raw-client.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
@@ -256,6 +257,19 @@ t.test('migrate serves everybody, and the status lists what all threads have tol
   t.ok(before.certificates.some(({ file, expiresMs }) => file === 'cert.pem' && expiresMs > Date.now()))
   await setAcls(root, [aclOf('worker', 'Read', 'mail')])
   await until(async () => (await root.call(apis.securityStatus, 0, {})).appliedOffset > before.appliedOffset)
+})
+
+t.test('the status lists the links to a broker whose security is off, for as long as they are open', async t => {
+  const brokers = await Brokers.stopped(t, { jobsPort: 0 })
+  const migrate = { ...folder.brokerOptions('migrate'), logDir: await temporaryFolder(t) }
+  await Promise.all([brokers.start(0, 'b0', migrate), brokers.start(1, 'b1', migrate), brokers.start(2)])
+  const client = await connectTo(t, brokers.running.get(0)!.port)
+  const links = async () =>
+    (await client.call(apis.securityStatus, 0, {})).findings.filter(({ kind }) => kind === 'plaintext-link')
+  await until(async () => (await links()).some(({ open }) => open > 0))
+  await brokers.stop(2)
+  await until(async () => (await links()).every(({ open }) => open === 0))
+  t.match(await links(), [{ host: '127.0.0.1' }])
 })
 
 t.test('three brokers with security on', async t => {

@@ -1400,6 +1400,31 @@ export const responses: readonly GoldenResponse[] = [
       00`)
   },
   {
+    api: apis.securityStatus,
+    version: 0,
+    correlationId: 22,
+    message: {
+      errorCode: 0,
+      nodeId: 1,
+      mode: 'on',
+      featureLevel: 10,
+      appliedOffset: 9,
+      certificates: [{ file: 'f', subject: 's', expiresMs: 256 }],
+      secrets: ['ab'],
+      findings: [
+        { kind: 'k', host: 'h', listener: '', principal: '', operation: '', resource: '', open: 1, count: 2, lastMs: 3 }
+      ],
+      omitted: 4,
+      auditLost: 5
+    },
+    frame: frame(`
+      00000016 00 00000000 0000 00 00000001 03 6f6e 000a 0000000000000009
+      02 02 66 02 73 0000000000000100 00
+      02 03 6162
+      02 02 6b 02 68 01 01 01 01 00000001 0000000000000002 0000000000000003 00
+      0000000000000004 0000000000000005 00`)
+  },
+  {
     api: apis.whoAmI,
     version: 0,
     correlationId: 21,
