@@ -68,3 +68,6 @@ export function normalizeArguments (
   const at = inner === undefined ? -1 : rest.findIndex(word => inner.has(word))
   return at < 0 ? [command, ...rest] : [command, rest[at]!, ...rest.toSpliced(at, 1)]
 }
+
+/** Whether a file's name marks it as Kafka's client.properties. */
+export const isProperties = (path: string): boolean => /\.properties$/i.test(path)

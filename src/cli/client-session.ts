@@ -9,6 +9,7 @@ import { expandHome } from '../base/config/home-path.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
+import { isProperties } from './arguments.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
 import type { Credentials } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
@@ -106,8 +107,6 @@ export interface Session {
 }
 
 export const clientConfig = (flags: ClientFlags): ClientConfig => loadConfig(flags).config
-
-const isProperties = (path: string): boolean => path.endsWith('.properties')
 
 function loadConfig (flags: ClientFlags): LoadedClientConfig {
   const path = flags.config?.findLast(path => !isProperties(path)) ??

@@ -129,6 +129,9 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
     return `cannot reach ${address} (${what}), the advertised address of broker ${node}; ` +
       'if it is running, set its advertised_addr and advertised_port to an address that clients can reach'
   }
+  if (code === 'ECONNREFUSED' && profile !== undefined) {
+    return `cannot reach ${brokers.join(' or ')} (${code}): nothing listens there; check the brokers of ${profile}`
+  }
   if (code === 'TIMEOUT') {
     const advice = silentPortAdvice(brokers) ?? 'try again, or use a longer --timeout'
     return `no response from ${brokers.join(' or ')} within ${timeoutMs} ms; ${advice}`

@@ -58,14 +58,16 @@ function readBounded (path: string | 0): Buffer {
   }
 }
 
-/** Reads a password or token: the only line of a file. Spaces are part of it, but line endings are not. */
+/** Reads a password or token: the only line of a file. @throws CliError  it is ambiguous; the message never quotes it */
 export function readSecret (path: string | 0, what: string): string {
   const lines = readText(path, `the ${what}`).split('\n').filter(line => line.trim() !== '')
-  if (lines.length === 1) return lines[0]!
-  throw new CliError(
-    `${path === 0 ? 'stdin' : path} must have the ${what} as its only line, but has ${lines.length} lines`,
-    exitCode.usage
-  )
+  const [line = ''] = lines
+  if (lines.length === 1 && line === line.trim()) return line
+  // Some programs trim such a file and others do not, so they would disagree about the password.
+  const problem = lines.length === 1
+    ? `has a space before or after the ${what}; remove it, or use a variable if it belongs to the ${what}`
+    : `must have the ${what} as its only line, but has ${lines.length} lines`
+  throw new CliError(`${path === 0 ? 'stdin' : path} ${problem}`, exitCode.usage)
 }
 
 /**

@@ -37,7 +37,9 @@ class PropertiesFile {
   protocol (): string {
     const protocol = this.#get('security.protocol')?.toUpperCase()
     if (protocol !== undefined) {
-      return protocols.includes(protocol) ? protocol : this.#reject(`security.protocol must be ${protocols.join(', ')}`)
+      return protocols.includes(protocol)
+        ? protocol
+        : this.#reject(`security.protocol must be one of ${protocols.join(', ')}, without quotes`)
     }
     // Kafka would connect without TLS and login, which the author of such a file cannot have meant.
     const key = this.#values.keys().find(key => /^(?:ssl|sasl)\./.test(key))
@@ -71,7 +73,7 @@ class PropertiesFile {
   sasl (protocol: string): Profile['sasl'] {
     const named = (this.#get('sasl.mechanism') ?? this.#get('sasl.mechanisms'))?.toUpperCase()
     const mechanism = saslMechanisms.find(name => name === named) ??
-      this.#reject(`sasl.mechanism must be ${saslMechanisms.join(', ')}`)
+      this.#reject(`sasl.mechanism must be one of ${saslMechanisms.join(', ')}`)
     const allowPlaintext = protocol === 'SASL_PLAINTEXT'
     if (mechanism === 'OAUTHBEARER') return { mechanism, username: undefined, secret: this.#token(), allowPlaintext }
     const entry = this.#get('sasl.jaas.config')

@@ -1,7 +1,7 @@
 /** Implements `profile add`, `list` and `remove`, which edit the user's profiles.yaml. */
 import { existsSync } from 'node:fs'
-import { expandHome } from '../../base/config/home-path.ts'
 import type { Given } from '../../base/config/setting.ts'
+import { isProperties } from '../arguments.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
@@ -12,12 +12,10 @@ import {
   isProfileName,
   profilesPath,
   type ProfileValues,
-  readProfileFile,
-  readSavedProfile,
   savedProfileNames,
   saveProfile
 } from './profile-file.ts'
-import { findProfile, noSuchProfile } from './target.ts'
+import { findProfile, findProfileValues, noSuchProfile } from './target.ts'
 
 interface AddFlags extends Partial<Omit<ProfileValues, 'brokers'>> {
   readonly from?: string
@@ -52,12 +50,10 @@ export function addProfile (name: string, { from, broker, ...flags }: AddFlags):
 }
 
 function baseProfile (word: string): ProfileValues {
-  if (word.endsWith('.properties')) {
+  if (isProperties(word)) {
     reject('--from', word, "a YAML file; --profile reads Kafka's properties as they are")
   }
-  const values = isProfileName(word) ? readSavedProfile(word) : readProfileFile(expandHome(word))
-  if (values === undefined) throw noSuchProfile(word)
-  return values
+  return findProfileValues(word)
 }
 
 export function listProfiles ({ json }: { readonly json?: boolean }): void {

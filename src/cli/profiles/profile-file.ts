@@ -14,6 +14,7 @@ import {
   type Given,
   oneOf,
   path,
+  type Setting,
   setting,
   text,
   type Values
@@ -51,7 +52,7 @@ export const profilesPath = (): string =>
 /** Reads a file that has one profile. @throws ConfigError */
 export function readProfileFile (path: string): ProfileValues {
   const problems: string[] = []
-  const given = readConfigFile({ name: path, text: readText(path, 'the profile') }, settings, problems)
+  const given = readKeys({ name: path, text: readText(path, 'the profile') }, settings, problems)
   return checkedProfile(given, path, dirname(path), problems)
 }
 
@@ -63,7 +64,7 @@ export function readSavedProfile (name: string): ProfileValues | undefined {
   if (!topLevelKeys(saved).includes(name)) return undefined
   const prefixed = Object.entries(settings).map(([id, one]) => [id, { ...one, key: `${name}.${one.key}` }])
   const problems: string[] = []
-  const given = readConfigFile(saved, Object.fromEntries(prefixed), problems)
+  const given = readKeys(saved, Object.fromEntries(prefixed), problems)
   const own = problems.filter(problem => problem.startsWith(`${name}.`))
   return checkedProfile(given, `profile ${name} in ${saved.name}`, dirname(saved.name), own)
 }
@@ -75,6 +76,14 @@ export function saveProfile (name: string, values: ProfileValues | undefined): v
       .filter(([, value]) => value !== '' && value !== false)
   )
   replaceFiles([{ path: profilesPath(), text: withTopLevelKey(savedFile(), name, keys) }])
+}
+
+/** A key without a value is an error here: a template that left tls.ca_file empty must not switch TLS off. */
+function readKeys (file: ConfigFile, known: Record<string, Setting>, problems: string[]): Map<string, Given> {
+  const empty: string[] = []
+  const given = readConfigFile(file, known, problems, empty)
+  problems.push(...empty.map(warning => warning.replace(/, so .*/, '')))
+  return given
 }
 
 function savedFile (): ConfigFile {
@@ -99,6 +108,9 @@ export function checkedProfile (
 ): ProfileValues {
   if (!given.has('brokers')) throw new ConfigError([...problems, `${place}: broker_addrs is missing`])
   const values = checkValues(settings, given, problems)
+  for (const [name, { value }] of given) {
+    if (value === '') problems.push(`${place}: ${settings[name as keyof ProfileValues].key} is empty`)
+  }
   if (problems.length === 0) {
     const isOffByKey = given.has('tls') && !values.tls
     const problem = isOffByKey && usesTls(values)

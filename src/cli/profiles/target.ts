@@ -5,10 +5,18 @@
 import { formatAddress, isLoopback, parseBroker } from '../../base/address.ts'
 import { expandHome } from '../../base/config/home-path.ts'
 import { suggestion } from '../../base/text/nearest.ts'
+import { isProperties } from '../arguments.ts'
 import { brokerFlag, commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { readKafkaProperties } from './kafka-properties.ts'
-import { isProfileName, profileOf, readProfileFile, readSavedProfile, savedProfileNames } from './profile-file.ts'
+import {
+  isProfileName,
+  profileOf,
+  type ProfileValues,
+  readProfileFile,
+  readSavedProfile,
+  savedProfileNames
+} from './profile-file.ts'
 import type { Profile } from './profile.ts'
 
 export interface ProfileFlags {
@@ -68,10 +76,15 @@ function defaultTarget ({ list, from }: NamedBrokers): Target {
 
 /** @param word  the name of a saved profile, or the path of a YAML or properties file */
 export function findProfile (word: string): Profile {
-  if (word.endsWith('.properties')) return readKafkaProperties(expandHome(word))
+  if (isProperties(word)) return readKafkaProperties(expandHome(word))
+  return profileOf(`profile ${word}`, findProfileValues(word))
+}
+
+/** @param word  the name of a saved profile, or the path of a YAML file */
+export function findProfileValues (word: string): ProfileValues {
   const values = isProfileName(word) ? readSavedProfile(word) : readProfileFile(expandHome(word))
   if (values === undefined) throw noSuchProfile(word)
-  return profileOf(`profile ${word}`, values)
+  return values
 }
 
 export const noSuchProfile = (name: string): CliError =>

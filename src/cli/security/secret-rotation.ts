@@ -11,7 +11,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, rmSync } from 'node:fs'
 import { CliError, exitCode } from '../failure.ts'
-import { readSecret, readText, replaceFiles } from '../secret-files.ts'
+import { readText, replaceFiles } from '../secret-files.ts'
 
 export type RotationStep = 'add' | 'swap' | 'remove'
 
@@ -42,7 +42,7 @@ export function rotateSecret ({ clusterSecret, nextSecret }: SecretPaths, step: 
     replaceFiles([{ path: nextSecret, text: `${next}\n` }])
     return write(secrets[0]!, next)
   }
-  const next = existsSync(nextSecret) ? readSecret(nextSecret, 'new secret').trim() : ''
+  const next = existsSync(nextSecret) ? readText(nextSecret, 'the new secret').trim() : ''
   const old = secrets.find(secret => secret !== next)
   if (old === undefined || !secrets.includes(next)) {
     throw new CliError(`${clusterSecret} has two secrets; to continue, put the new one into ${nextSecret}`)

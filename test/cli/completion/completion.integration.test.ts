@@ -26,9 +26,17 @@ const env = {
   NODE_OPTIONS: '',
   PATH: `${bin}${delimiter}${process.env.PATH}`,
   HOME: folder,
+  XDG_CONFIG_HOME: folder,
   RINGMQ_BROKER: broker.address,
   TERM: 'dumb'
 }
+// The profile's broker is another one, so that its topics show that completion passes the profile on.
+const staging = await openBroker(t, { threads: 1 })
+await createTopic(await openClient(t, staging), 'staged')
+mkdirSync(join(folder, 'ringmq'))
+writeFileSync(join(folder, 'ringmq', 'profiles.yaml'), `staging: { broker_addrs: '${staging.address}' }`, {
+  mode: 0o600
+})
 const hasShell = (name: string): boolean => spawnSync(name, ['--version']).status === 0
 
 /** The completions for each line. */
@@ -46,7 +54,9 @@ const lines: ReadonlyArray<[line: string, words: readonly string[]]> = [
   ['ringmq produce --comp', ['--compression']],
   ['ringmq completion ', ['bash', 'fish', 'zsh']],
   ['ringmq consume --topic ord', ['order.lines', 'orders']],
-  ['ringmq topic describe --topic ma', ['mails']]
+  ['ringmq topic describe --topic ma', ['mails']],
+  ['ringmq whoami --profile st', ['staging']],
+  ['ringmq consume --profile staging --topic ', ['staged']]
 ]
 
 async function script (shell: string): Promise<string> {
@@ -95,7 +105,9 @@ tell () { print -r -- "$BUFFER" >> '${typed}'; BUFFER= }; zle -N tell; bindkey '
     ['ringmq topic add', 'ringmq topic add-partitions '],
     ['ringmq produce --comp', 'ringmq produce --compression '],
     ['ringmq completion fi', 'ringmq completion fish '],
-    ['ringmq consume --topic ma', 'ringmq consume --topic mails ']
+    ['ringmq consume --topic ma', 'ringmq consume --topic mails '],
+    ['ringmq whoami --profile st', 'ringmq whoami --profile staging '],
+    ['ringmq consume --profile staging --topic s', 'ringmq consume --profile staging --topic staged ']
   ]
   const type = `zmodload zsh/zpty; zpty typist 'zsh -f -i'
 await () { until [[ -e '${typed}' && $(wc -l < '${typed}') -ge $1 ]]; do sleep 0.05; done }

@@ -73,9 +73,15 @@ t.test("Kafka's properties take their brokers from the user, never from a config
 })
 
 t.test('a password comes from the file beside the profile, or else from the variable', async t => {
-  useProfiles(t, profiles, { RINGMQ_PASSWORD: 'other' })
+  const folder = useProfiles(t, profiles, { RINGMQ_PASSWORD: 'other' })
   t.strictSame((await credentialsOf(findProfile('prod'))).sasl!.secret, { text: 'se cret' })
   t.strictSame((await credentialsOf(findProfile('plain'))).sasl!.secret, { text: 'other' })
+  for (
+    const [text, message] of [['hunter2 \r\n', /has a space/], ['a\nhunter2', /2 lines/], ['\n', /0 lines/]] as const
+  ) {
+    writeFileSync(join(folder, 'shop.password'), text)
+    t.notMatch((await t.rejects(credentialsOf(findProfile('prod')), message) as Error).message, /hunter2/)
+  }
 })
 
 t.test('mistakes in a profile are named', async t => {
@@ -89,6 +95,8 @@ t.test('mistakes in a profile are named', async t => {
       ['sasl: { mechanism: plain, username: a }', /PLAIN without TLS/],
       ['sasl: { password_file: a }', /username is missing/],
       ['sasl: { username: a, token_file: a }', /either/],
+      ['tls: { ca_file: }', /tls.ca_file .* has no value$/],
+      ['tls: { ca_file: "" }', /tls.ca_file is empty/],
       ['tls: { cert_file: a }', /needs tls.cert_file and tls.key_file/],
       ['tls: { enabled: false, ca_file: a }', /tls.enabled is false/]
     ] as const
