@@ -118,12 +118,12 @@ export class BrokerStorage implements JobStorage {
     return (await this.#request(async client => await client.reserve(tubes, options), { waits })).map(stored)
   }
 
-  async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    return await this.#finish({ id, token: token === undefined ? 0 : numberOf(token), ...outcome })
+  async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+    return await this.#finish({ id, token: token === undefined ? 0 : numberOf(token), ...outcome }, topic)
   }
 
-  async extend ({ id }: JobKey, token: string): Promise<boolean> {
-    return await this.#finish({ id, token: numberOf(token), to: 'extended' })
+  async extend ({ id, topic }: JobKey, token: string): Promise<boolean> {
+    return await this.#finish({ id, token: numberOf(token), to: 'extended' }, topic)
   }
 
   async sweep (): Promise<number> {
@@ -151,12 +151,14 @@ export class BrokerStorage implements JobStorage {
   }
 
   /** Batches the jobs that are finished in one event loop turn into one request. */
-  async #finish (job: JobToFinish): Promise<boolean> {
-    return await new Promise((resolve, reject) => {
+  async #finish (job: JobToFinish, topic: string): Promise<boolean> {
+    const isDone = await new Promise<boolean>((resolve, reject) => {
       this.#finishing.push({ job, resolve, reject })
       if (this.#finishing.length === 1) setImmediate(() => this.#sendFinishing())
       else if (this.#finishing.length === finishingMax) this.#sendFinishing()
     })
+    if (!isDone && this.#jobs !== undefined) await this.#client(async client => await client.checkRight(job, topic))
+    return isDone
   }
 
   #sendFinishing (): void {

@@ -105,6 +105,11 @@ export class Cluster {
     return this.#security.username
   }
 
+  /** Whether the client uses TLS or logs in. */
+  get isSecured (): boolean {
+    return this.#security.isUsed
+  }
+
   /** Aborted, with a {@link ClosedError}, by {@link close}. */
   get closed (): AbortSignal {
     return this.#closed.signal

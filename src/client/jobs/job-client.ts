@@ -4,14 +4,17 @@
  * have taken effect is never retried.
  */
 import { systemClock } from '../../base/clock.ts'
+import { Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { securityLevel } from '../../base/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import { jobFind } from '../../protocol/apis/job-find.ts'
 import { jobFinish } from '../../protocol/apis/job-finish.ts'
 import { jobPut } from '../../protocol/apis/job-put.ts'
 import { jobReserve } from '../../protocol/apis/job-reserve.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
-import { BrokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { retrying, startDeadline } from '../deadlines.ts'
@@ -86,6 +89,7 @@ export interface JobToFinish {
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
 const outcomes: ReadonlyArray<JobToFinish['to']> = ['deleted', 'ready', 'buried', 'extended']
 const tubesMax = 100_000
+const securityFeature = { name: 'ACLs', level: securityLevel }
 /** How long an aborted reserve still waits for the leader's response, which may contain jobs. */
 const abortMsMax = 2000
 /** The errors that guarantee that the request had no effect. */
@@ -97,10 +101,14 @@ const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
 const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
+/** A request can name several tubes, so the message of a denial ends with the one that is the reason. */
+const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
 type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
 
 interface RequestOptions<A extends JobApi> {
+  /** The right on the tubes that the request needs, for the message of a denial; Read by default. */
+  readonly right?: string
   /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
   /**
@@ -130,6 +138,7 @@ export class JobClient {
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
     const request = { jobs: jobs.map(({ uniqueId = '', ...job }) => ({ ...job, ownId: uniqueId })) }
     const { ids, known } = await this.#request(jobPut, () => request, {
+      right: 'Write',
       canRepeat: request.jobs.every(({ ownId }) => ownId !== '')
     })
     const before = new Set(known)
@@ -221,6 +230,31 @@ export class JobClient {
     return done
   }
 
+  /**
+   * Finds out whether {@link finish} changed nothing because the client lacks a right. The leader treats such a job as
+   * absent, because ids are easy to guess.
+   *
+   * @throws BrokerError  TOPIC_AUTHORIZATION_FAILED
+   */
+  async checkRight ({ token, to }: Pick<JobToFinish, 'token' | 'to'>, tube: string): Promise<void> {
+    if (!this.#cluster.isSecured) return
+    const right = token !== 0 ? 'Read' : to === 'deleted' ? 'Delete' : 'Alter'
+    const question = {
+      principal: null,
+      host: null,
+      resourceType: ResourceType.Topic,
+      resourceName: tubeResource(tube),
+      operation: Operation[right]
+    }
+    // The job's result is known, so a failure of this question must not replace it.
+    const answer = await this.#cluster.any()
+      .then(async connection => await requestExtension(connection, explainAccess, question, securityFeature))
+      .catch(() => undefined)
+    if (answer?.isEnforced === true && !answer.isAllowed) {
+      throw brokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, { tube: [right, tube] })
+    }
+  }
+
   /** Returns a job without reserving it. */
   async find (id: number): Promise<SeenJob | undefined> {
     return (await this.#request(jobFind, () => ({ id, withBody: true }))).jobs.map(seen)[0]
@@ -239,7 +273,7 @@ export class JobClient {
 
   /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
-    return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }))).tubes
+    return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }), { right: 'Describe' })).tubes
   }
 
   /** Resolves when the queue has a leader that responds. It needs no right on any tube. */
@@ -249,13 +283,13 @@ export class JobClient {
 
   /** Makes buried jobs ready, or delayed ones if none is buried. @returns the number of jobs kicked */
   async kick (tube: string, limit: number): Promise<number> {
-    return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { canRepeat: false })).kicked
+    return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { right: 'Alter', canRepeat: false })).kicked
   }
 
   /** Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. @returns false if the tube does not exist */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
     try {
-      await this.#request(jobTubes, () => ({ tube, pauseMs }))
+      await this.#request(jobTubes, () => ({ tube, pauseMs }), { right: 'Alter' })
       return true
     } catch (error) {
       if (error instanceof BrokerError && error.code === errorName(ErrorCode.RESOURCE_NOT_FOUND)) return false
@@ -266,7 +300,7 @@ export class JobClient {
   async #request<A extends JobApi> (
     api: A,
     request: () => RequestToWrite<A>,
-    { canRepeat = true, connect, take }: RequestOptions<A> = {}
+    { right = 'Read', canRepeat = true, connect, take }: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const leader = this.#leader
     let isSent = false
@@ -283,7 +317,15 @@ export class JobClient {
           // with the error of its previous attempt, which may wrongly imply that nothing was done.
           const response = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
           const isUnknown = !canRepeat && response.errorCode === ErrorCode.REQUEST_TIMED_OUT
-          check(response.errorCode, response.errorMessage ?? (isUnknown ? unknownOutcome : null))
+          const { errorCode, errorMessage } = response
+          if (errorCode !== ErrorCode.NONE) {
+            const tube = deniedTube.exec(errorMessage ?? '')?.[1]
+            check(
+              errorCode,
+              errorMessage ?? (isUnknown ? unknownOutcome : null),
+              tube === undefined ? {} : { tube: [right, tube] }
+            )
+          }
           take?.(response)
           return response
         } catch (error) {
