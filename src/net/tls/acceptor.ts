@@ -26,6 +26,8 @@ const scarceConnectionsMax = 16
 
 /** The record type with which a handshake begins. No request of a plaintext protocol here begins with this byte. */
 const handshakeRecord = 0x16
+/** A fatal TLS alert, by which Kafka's clients recognise a port that requires TLS. Their requests begin with 0. */
+const tlsAlert = Uint8Array.of(0x15, 3, 3, 0, 2, 2, 80)
 const firstByte = new Uint8Array(1)
 const helloBytes = new Uint8Array(4096)
 
@@ -184,7 +186,10 @@ class Arrival implements Handshake {
     const { handle, fd, remote, port, accept } = this.#accepted
     const first = this.#first
     const channel = port.plaintext(first)
-    if (typeof channel === 'string') return this.close(rejection ?? channel)
+    if (typeof channel === 'string') {
+      if (first === 0) this.#socket.write(tlsAlert)
+      return this.close(rejection ?? channel)
+    }
     if (this.#socket.destroyed || !this.#acceptor.leave(this)) return
     this.#socket.pause()
     // The handle moves to another socket; this one must not close it.
