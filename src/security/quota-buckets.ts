@@ -6,7 +6,7 @@
 import type { QuotaName } from './quota.ts'
 import type { Limit } from './quota-limits.ts'
 
-/** What a thread has taken from one bucket since its last report. */
+/** The amount that a thread has taken from one bucket since its last report. */
 export interface Spending {
   readonly key: string
   readonly name: QuotaName

@@ -181,6 +181,8 @@ t.test('a broker that was away gets megabytes of ACLs by snapshot, and serves no
   const brokers = await Brokers.stopped(t, {
     ...folder.brokerOptions(),
     ...options,
+    // Without a folder, the audit log would flood stderr.
+    logDir: await temporaryFolder(t),
     raftControllerSnapshotFreq: 5,
     raftCompactionOverhead: 0,
     logSegmentBytes: 1024

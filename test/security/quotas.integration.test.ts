@@ -97,8 +97,8 @@ const fetching = (client: RawClient, thread: number, offset = 0): Step => async 
 }
 
 /**
- * Repeats the steps concurrently, and returns their rate and each one's bytes. The window begins and ends at a throttled
- * response, where no budget is left, so a pause of the machine at either end does not distort the result.
+ * Repeats the steps concurrently, and returns their rate and the bytes of each. The window begins and ends at a
+ * throttled response, where no budget is left, so a pause of the machine at either end does not distort the result.
  */
 async function measure (steps: readonly Step[]): Promise<{ rate: number, shares: number[] }> {
   const begunMs = performance.now()

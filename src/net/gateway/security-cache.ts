@@ -68,7 +68,7 @@ export class SecurityCache {
     return this.#tables.users.get(user)?.credentials[mechanism]
   }
 
-  /** Calls `listener` after each change, for as long as the gateway lives. */
+  /** Calls `listener` after each change, until the gateway ends. */
   onChange (listener: (change: SecurityChange) => void): void {
     this.#listeners.push(listener)
   }

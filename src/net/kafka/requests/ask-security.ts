@@ -1,4 +1,4 @@
-/** What the handlers for users, ACLs and quotas share: reading current tables, and changing them with an audit. */
+/** The common steps of the handlers for users, ACLs and quotas: reading current tables, and audited changes. */
 import type { Outcome, SecurityAltered, SecurityResult } from '../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
