@@ -40,7 +40,9 @@ export function shareSecurityFiles (
   init: ReactorInit,
   runtime: { update(init: ReactorInit): Promise<void> }
 ): void {
-  const share = (): void => void runtime.update({ ...init, securityFiles: files.current })
+  const share = (): void => {
+    runtime.update({ ...init, securityFiles: files.current })
+  }
   if (files.current !== init.securityFiles) share()
   files.onChange(share)
 }

@@ -41,7 +41,7 @@ export interface PeerCertificate {
   readonly commonName: string | undefined
 }
 
-/** What a listener has learned about a connection before it hands the connection to a protocol. */
+/** The security properties of a connection, which are known before a protocol gets it. */
 export interface Channel {
   readonly isTls: boolean
   readonly peerCertificate?: PeerCertificate | undefined

@@ -42,7 +42,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   #corked = false
   /** Whether Node has yet to report the last slice. It would keep a further write without consuming it. */
   #isSending = false
-  /** What to do once the queue is empty. */
+  /** The method of `inner` that is called once the queue is empty. */
   #closing: 'end' | 'destroySoon' | undefined
 
   /**
@@ -161,14 +161,16 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   // ---- output
 
   write (bytes: Uint8Array, written?: Written): boolean {
+    // Responses to a client that has left are ordinary, so they are dropped instead of raising an error.
+    const length = this.#closing === undefined ? bytes.length : 0
     const isIdle = !this.#isSending && !this.#corked && this.#queue.length === 0
-    if (isIdle && written === undefined && bytes.length > 0 && bytes.length <= sliceBytes) {
+    if (isIdle && written === undefined && length > 0 && length <= sliceBytes) {
       this.#send(bytes)
       return true
     }
-    if (bytes.length > 0) this.#queue.push(bytes)
+    if (length > 0) this.#queue.push(bytes)
     if (written !== undefined) this.#queue.push(written)
-    this.writableLength += bytes.length
+    this.writableLength += length
     this.#pump()
     return this.writableLength === 0
   }

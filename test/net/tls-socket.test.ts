@@ -25,7 +25,7 @@ async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {
       server.bytes += count
       return server.onRead()
     }
-    const ended = (): void => void server.events.push(`ended after ${server.bytes}`)
+    const ended = (): number => server.events.push(`ended after ${server.bytes}`)
     server.socket = openSocket(handle, { buffer: () => server.buffer(), callback }, halfOpen ? ended : undefined)
     server.socket.on('error', () => server.events.push('error'))
     server.socket.on('close', () => server.events.push(`closed after ${server.bytes}`))
@@ -140,10 +140,20 @@ testEachSocket('a write that never leaves is reported as failed', async (t, kind
   t.same(results, [true])
 })
 
+t.test('a response that follows the end of a client is dropped without an error to log', async t => {
+  const { server, client } = await setUp(t, 'tls')
+  innerOf(server.socket).on('end', () => server.socket.write(Buffer.from('late')))
+  client.end()
+  await until(() => server.events.length > 0)
+  t.same(server.events, ['closed after 0'])
+})
+
 t.test('OpenSSL gets one slice at a time, however much is unsent', async t => {
   const { server: { socket }, client, received } = await setUp(t, 'tls')
   let most = 0
-  client.on('data', () => most = Math.max(most, innerOf(socket).writableLength))
+  client.on('data', () => {
+    most = Math.max(most, innerOf(socket).writableLength)
+  })
   socket.write(new Uint8Array(8 << 20))
   most = innerOf(socket).writableLength
   await until(() => sizeOf(received) === 8 << 20)

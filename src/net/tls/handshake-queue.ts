@@ -1,5 +1,5 @@
 /**
- * Limits the time that a thread spends on TLS handshakes. One costs a millisecond or more, anybody can request it, and
+ * Limits the time that a thread spends on TLS handshakes. One costs a millisecond or more, it needs no login, and
  * half a second of silence starts elections.
  *
  * Handshakes get their turns round-robin by address, and a quarter of the thread's time. After its turn a handshake

@@ -63,7 +63,13 @@ t.test('knowing the name of the key, or having a certificate, is not enough', as
   const a = await broker(t, 'on', 1)
   const identity = await selfSigned([{ CN: ['broker'] }])
   let name = ''
-  const impostor = tls.createServer({ ...identity, pskCallback: (_socket, offered) => (name = offered, null) })
+  const impostor = tls.createServer({
+    ...identity,
+    pskCallback: (_socket, offered) => {
+      name = offered
+      return null
+    }
+  })
   await once(impostor.listen(0, host), 'listening')
   t.teardown(() => impostor.close())
   const { port } = impostor.address() as net.AddressInfo
@@ -120,7 +126,12 @@ t.test('a link that is given up during its handshake does not fall back', async 
   const a = await broker(t, 'migrate', 1)
   const link = new Recorder()
   let connections = 0
-  const silent = tls.createServer({ pskCallback: () => (link.connection.destroy('late'), null) })
+  const silent = tls.createServer({
+    pskCallback: () => {
+      link.connection.destroy('late')
+      return null
+    }
+  })
   silent.on('connection', () => connections++)
   await once(silent.listen(0, host), 'listening')
   t.teardown(() => silent.close())

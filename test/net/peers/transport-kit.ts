@@ -19,7 +19,7 @@ export function transportOf (mode: LinkMode, { secrets = [1], stalledMs = 10_000
   const audit = {
     insecure: (connection: InsecureConnection) => {
       insecure.add(connection)
-      return () => void insecure.delete(connection)
+      return () => insecure.delete(connection)
     }
   }
   if (mode !== 'off') transport.secure(new LinkSecurity({ allowsPlaintext: mode === 'migrate' }, { ...parts, audit }))

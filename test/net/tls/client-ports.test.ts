@@ -73,7 +73,9 @@ async function setUp (t: Test, { connectionsMax = 100, descriptorShortage, ...li
 /** Returns the echo of `text`, or undefined if the connection closes instead. */
 async function echo (socket: net.Socket, text = 'ping'): Promise<string | undefined> {
   let received = ''
-  socket.on('data', chunk => received += String(chunk)).write(text)
+  socket.on('data', chunk => {
+    received += String(chunk)
+  }).write(text)
   await until(() => received.length >= text.length || socket.closed)
   return received === '' ? undefined : received
 }
@@ -187,7 +189,13 @@ t.test('a handshake that began before a revocation does not escape it', async t 
   const { secure, change, channels } = await setUp(t, { certificate: true })
   const crl = [await authority.revocationList([alice.cert])]
   // The client has the server's first flight, and the server has yet to read the certificate.
-  const client = secure({ ...alice, checkServerIdentity: () => void change({ crl }) })
+  const client = secure({
+    ...alice,
+    checkServerIdentity: () => {
+      change({ crl })
+      return undefined
+    }
+  })
   t.equal(await echo(client), undefined)
   t.same(channels, [])
 })

@@ -11,7 +11,7 @@ export interface LongTimer {
 
 export function tlsParts () {
   const lines: string[] = []
-  const keep = (_fields: unknown, text: string): void => void lines.push(text)
+  const keep = (_fields: unknown, text: string): number => lines.push(text)
   const timers = new Set<LongTimer>()
   const scheduler: Scheduler = {
     ...nodeScheduler,
