@@ -3,7 +3,7 @@
  * libuv's pool, which also syncs the logs, so a thread runs one at a time and all threads share a few slots.
  */
 import type { Clock } from '../../base/clock.ts'
-import { ByAddress } from './by-address.ts'
+import { ByAddress } from '../by-address.ts'
 
 const countMax = 1024
 const bytesMax = 8 * 1024 * 1024

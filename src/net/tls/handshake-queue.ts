@@ -7,7 +7,7 @@
  * wait, the one that has read longest is suspended, and queues for another turn.
  */
 import type { Scheduler } from '../../runtime/scheduler.ts'
-import { ByAddress } from '../login/by-address.ts'
+import { ByAddress } from '../by-address.ts'
 
 const timeShare = 1 / 4
 /** The work that may be done without a rest, after an idle period. */

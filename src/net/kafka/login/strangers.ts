@@ -2,7 +2,7 @@
 import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
 import type { Connection } from '../../connection.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
-import { ByAddress } from '../../login/by-address.ts'
+import { ByAddress } from '../../by-address.ts'
 
 export interface StrangerLimits {
   readonly countMax: number
