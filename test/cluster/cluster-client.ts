@@ -25,6 +25,8 @@ export interface ClusterClientOptions {
   readonly addresses: readonly string[]
   /** Longest wait for an answer, where a call says nothing else. */
   readonly answerMs: number
+  /** Opens a connection that is ready for requests. By default it has neither TLS nor a login. */
+  readonly connect?: ((address: string, withinMs: number) => Promise<RawClient>) | undefined
 }
 
 /** A broker that did not answer is asked again after this time, unless no other is left. */
@@ -34,6 +36,7 @@ const pauseMs = 10
 export class ClusterClient {
   readonly responseTimeoutMs: number
   readonly #addresses: readonly string[]
+  readonly #connect: NonNullable<ClusterClientOptions['connect']>
   readonly #connections = new Map<string, Promise<RawClient>>()
   readonly #nodes = new Map<number, string>()
   readonly #leaders = new Map<string, Leader>()
@@ -43,7 +46,8 @@ export class ClusterClient {
   #turn = 0
   #isClosed = false
 
-  constructor ({ addresses, answerMs }: ClusterClientOptions) {
+  constructor ({ addresses, answerMs, connect = RawClient.connect }: ClusterClientOptions) {
+    this.#connect = connect
     this.#addresses = addresses
     this.responseTimeoutMs = answerMs
     this.#turn = Math.floor(Math.random() * addresses.length)
@@ -60,7 +64,7 @@ export class ClusterClient {
     if (this.#isClosed) throw new Error('the client is closed')
     let connecting = this.#connections.get(address)
     if (connecting === undefined) {
-      connecting = RawClient.connect(address, withinMs)
+      connecting = this.#connect(address, withinMs)
       this.#connections.set(address, connecting)
     }
     let client: RawClient | undefined

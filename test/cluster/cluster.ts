@@ -2,7 +2,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BrokerProcess, type Exit } from '../crash/broker-process.ts'
-import { ClusterClient, type Metadata, sleep } from './cluster-client.ts'
+import { ClusterClient, type ClusterClientOptions, type Metadata, sleep } from './cluster-client.ts'
 import type { Sample } from './memory.ts'
 import type { Network, Place } from './network.ts'
 
@@ -23,6 +23,8 @@ export interface ClusterOptions {
   }
   /** Of the checkout whose brokers these are; this one unless said. */
   readonly root?: string | undefined
+  /** Opens the connections through which the brokers are observed. */
+  readonly connect?: ClusterClientOptions['connect']
 }
 
 const readyMsMax = 60_000
@@ -63,7 +65,7 @@ export class Cluster {
     this.nodes = options.network.places.map((place, index) =>
       new BrokerNode(index, place, options.each?.(index).dataDir ?? join(options.folder, `broker-${index + 1}`))
     )
-    this.#client = new ClusterClient({ addresses: this.addresses, answerMs: checkTimeoutMs })
+    this.#client = new ClusterClient({ addresses: this.addresses, answerMs: checkTimeoutMs, connect: options.connect })
   }
 
   /** With empty folders, and no broker started. */
