@@ -58,7 +58,10 @@ function readBounded (path: string | 0): Buffer {
   }
 }
 
-/** Reads a password or token: the only line of a file. @throws CliError  it is ambiguous; the message never quotes it */
+/**
+ * Reads a password or token: the only line of a file.
+ * @throws CliError  the file is ambiguous; the message never quotes it
+ */
 export function readSecret (path: string | 0, what: string): string {
   const lines = readText(path, `the ${what}`).split('\n').filter(line => line.trim() !== '')
   const [line = ''] = lines

@@ -33,7 +33,7 @@ export class SecurityFolder {
   }
 
   brokerOptions (mode: 'off' | 'migrate' | 'on' = 'on'): BrokerOptions {
-    return { securityMode: mode, securityDir: this.paths.brokerDir } as BrokerOptions
+    return { securityMode: mode, securityDir: this.paths.brokerDir }
   }
 
   /** @param validMs  a few milliseconds below 0 give an expired certificate */

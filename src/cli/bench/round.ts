@@ -7,7 +7,7 @@
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
-import { type HostPort } from '../../base/address.ts'
+import type { HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'

@@ -136,7 +136,11 @@ export async function finishJobs (
   else for (const id of done) printLine(`job ${id} was ${past}`)
   if (left.length === 0) return
   const reasons = await Promise.all(
-    left.slice(0, reasonsMax).map(async id => reasonOf(id, await client.find(id), token))
+    left.slice(0, reasonsMax).map(async id => {
+      const job = await client.find(id)
+      if (job !== undefined) await client.checkRight({ token, to }, job.tube)
+      return reasonOf(id, job, token)
+    })
   )
   throw new CliError(
     `${plural(left.length, 'job')} cannot be ${past}: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`,

@@ -5,7 +5,7 @@ import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { freePort } from '../../ports.ts'
-import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
+import { openSecuredBroker, openSecuredCluster, securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
 import { useVariables } from '../environment.ts'
 import { type Output, runHere } from '../in-process.ts'
@@ -138,6 +138,15 @@ t.test('the roles suffice for the commands that they are for', async t => {
   t.equal((await run('consume --topic orders --profile watch')).code, 9)
 })
 
+t.test('a worker finishes the jobs that it holds, and is told which right others need', async t => {
+  await addUser('worker')
+  await succeed('acl grant --user worker --role worker --tube emails')
+  const id = (await succeed('jobs put emails hello --profile worker')).trim()
+  t.match(await run(`jobs delete ${id} --profile worker`), { code: 9, stderr: /needs Delete on tube "emails"/ })
+  const { token } = await json('jobs reserve emails --then keep --profile worker')
+  await succeed(`jobs delete ${id} --token ${token} --profile worker`)
+})
+
 t.test('quotas are set, listed and removed', async t => {
   await succeed('quota set --user shop --produce-rate 10MB --consume-rate 1MiB/s')
   await succeed('quota set --user * --client-id batch --request-percentage 12.5')
@@ -178,4 +187,19 @@ t.test('the broker takes a renewed certificate, a revocation and a new secret wh
   t.match(status, /cert.pem .* expires on/)
   t.not((await run('whoami --profile mailer --timeout 1s')).code, 0)
   for (const secret of readFileSync(paths.clusterSecret, 'utf8').trim().split('\n')) t.notMatch(status, secret)
+})
+
+t.test('the status of a migrating cluster lists what on would reject, and the brokers that are down', async t => {
+  const brokers = await openSecuredCluster(t, folder, { securityMode: 'migrate', logDir: join(dir, 'logs') })
+  const flag = `--broker ${brokers.running.get(0)!.address}`
+  t.match(await run(`security status ${flag}`), { code: 0, stdout: /b0 .* migrate.*b2 .* migrate.*seen nothing/s })
+  await succeed(`create-topic --topic legacy --profile= ${flag}`)
+  const why = await run(`acl why --operation Read --topic legacy --profile= ${flag}`)
+  t.match(why, { code: 9, stdout: /User:ANONYMOUS/, stderr: /only logs/ })
+  await brokers.stop(2)
+  const { code, stdout } = await run(`security status ${flag}`)
+  t.equal(code, 5)
+  for (const text of ['anonymous client', 'User:ANONYMOUS lacks Create', 'broker b2 gave no status']) {
+    t.match(stdout, text)
+  }
 })
