@@ -3,7 +3,7 @@ import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { privateModes } from './disk.ts'
 
-/** What a data folder holds if it serves no other purpose. */
+/** The entries of a data folder that serves no other purpose. */
 const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
 
 /**

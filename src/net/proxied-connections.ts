@@ -14,7 +14,7 @@ export interface ProxiedOptions {
   readonly accept: ListenOptions['accept']
   /** Called for a connection that is closed because its header is wrong or missing. */
   readonly onRejected: (remote: string, reason: string) => void
-  /** How long a header may take, and how many connections may wait for theirs. The oldest one makes room. */
+  /** How long a header may take, and how many connections may wait. Above that, the oldest is closed. */
   readonly limits?: { readonly headerMs: number, readonly waitingMax: number }
 }
 
