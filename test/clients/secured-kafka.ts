@@ -46,7 +46,7 @@ t.test('a port without TLS, or without logins, is named', async t => {
   t.match(await stage.firstFailure(t, { brokers, sasl }), { canRetry: false, message: 'takes no logins on this port' })
 })
 
-t.test('throttle times longer than the timeout for a response slow a producer down, but fail nothing', async t => {
+t.test('throttle times longer than the timeout for a response fail only messages that were not sent', async t => {
   const rate = 100_000
   await stage.addTopic('bulk')
   await stage.grant('CN=loader', 'producer', { topic: ['bulk'] })
@@ -60,11 +60,13 @@ t.test('throttle times longer than the timeout for a response slow a producer do
   const startMs = performance.now()
   // Kafka allows ten seconds of the rate at once, so the second batch earns a pause of several seconds.
   const value = Buffer.alloc(7 * rate)
-  const sent = await Promise.all([1, 2, 3].map(async () => await producer.send({ topic: 'bulk', value })))
-  t.same(sent.map(({ offset }) => offset), [1, 2, 3])
+  const sent = [1, 2, 3, 4].map(async () => await producer.send({ topic: 'bulk', value }))
+  // Full batches go out at once. The last one waits until none is in flight, and then for the next pause.
+  await t.rejects(sent.pop()!, { code: 'THROTTLING_QUOTA_EXCEEDED' })
+  t.same((await Promise.all(sent)).map(({ offset }) => offset), [1, 2, 3])
   t.ok(performance.now() - startMs > 2000, `${Math.round(performance.now() - startMs)} ms`)
   t.same(closed, [])
-  await t.rejects(producer.send({ topic: 'bulk', value }), { code: 'THROTTLING_QUOTA_EXCEEDED' })
+  t.equal((await stage.admin.getTopicInfo('bulk')).partitions[0]!.end, 4)
 })
 
 t.test("the command line works with Kafka's client.properties", async t => {
@@ -91,7 +93,7 @@ t.test("the command line works with Kafka's client.properties", async t => {
   }
   const admin = propertiesOf('PLAIN', 'admin', folder.adminPassword)
   const user = propertiesOf('SCRAM-SHA-512', 'erik', 'from-a-file')
-  await run(admin, 'topic create notes', /notes/)
+  await run(admin, 'topic create --topic notes', /notes/)
   await run(admin, `user add erik --password-file ${passwordFile}`, /erik/)
   await run(admin, 'acl grant --user erik --role producer --topic notes', /Write/)
   await run(admin, 'quota set --user erik --produce-rate 1MB', /erik/)

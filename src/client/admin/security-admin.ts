@@ -59,10 +59,11 @@ export class SecurityAdmin {
   }
 
   async listUsers (): Promise<UserSummary[]> {
+    // Null also means all users, but Kafka 4.3 sends no response at all when it denies such a request.
     const { results } = await this.#request(
       describeUserScramCredentials,
       0,
-      { users: null },
+      { users: [] },
       { needs: { cluster: 'Describe' }, results: response => [response, ...response.results] }
     )
     return results.toSorted((a, b) => a.user < b.user ? -1 : 1).map(({ user, credentialInfos }) => ({

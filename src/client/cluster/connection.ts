@@ -86,7 +86,7 @@ export class Connection {
   readonly #waiting: Waiting[] = []
   /** The requests that are held back, oldest first. Callers count them as in flight. */
   readonly #held: Held[] = []
-  #state: 'connecting' | 'logging-in' | 'ready' = 'connecting'
+  #state: 'connecting' | 'logging-in' | 'ready' | 'renewing' = 'connecting'
   #hasResponded = false
   #throttledUntilMs = 0
   #correlationId = 0
@@ -188,7 +188,7 @@ export class Connection {
 
   /** Logs in if the client has credentials, and then sends the requests that were held back. It never rejects. */
   async #logIn (): Promise<void> {
-    this.#state = 'logging-in'
+    this.#state = this.#state === 'ready' ? 'renewing' : 'logging-in'
     try {
       if (this.#session !== undefined) await this.#session.logIn()
     } catch (error) {
@@ -373,7 +373,12 @@ export class Connection {
 
   #break (code: string, cause?: unknown): void {
     // A broker that rejects a client often just closes the connection, so the step at which it did is the only clue.
-    const step = this.#state === 'ready' ? (this.#hasResponded ? undefined : 'first-request') : this.#state
+    const state = this.#state
+    const step = state === 'connecting' || state === 'logging-in'
+      ? state
+      : this.#hasResponded
+      ? undefined
+      : 'first-request'
     const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket, step, code, cause)
     this.#fail(
       found?.isFinal === true

@@ -14,3 +14,18 @@ export class MessageTooLargeError extends RingMQError {
     this.bytes = bytes
   }
 }
+
+/** Creates the error for a message that the client does not send, because its topic would reject it. */
+export function tooLargeFor (
+  { name, bytesMax, isLimitHidden }: {
+    readonly name: string
+    readonly bytesMax: number
+    readonly isLimitHidden?: boolean
+  },
+  bytes: number
+): RingMQError {
+  const limit = isLimitHidden === true
+    ? `the client assumes a limit of ${bytesMax}: it needs DescribeConfigs on topic ${name} to read max.message.bytes`
+    : `topic ${name} takes at most ${bytesMax} (max.message.bytes)`
+  return new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and ${limit}`)
+}

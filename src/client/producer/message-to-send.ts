@@ -12,7 +12,6 @@ import {
   type ProduceMessage,
   type RawMessage
 } from '../arguments.ts'
-import type { KnownTopic } from '../cluster/topic-router.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Partitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
@@ -132,13 +131,6 @@ export function namedTimestamp (message: RawMessage, partitioner: Partitioner): 
 /** The error for a message that names a partition which its topic does not have. */
 export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)
-
-export function tooLargeFor ({ name, bytesMax, isLimitHidden }: KnownTopic, bytes: number): RingMQError {
-  const limit = isLimitHidden === true
-    ? `the client assumes a limit of ${bytesMax}: it needs DescribeConfigs on topic ${name} to read max.message.bytes`
-    : `topic ${name} takes at most ${bytesMax} (max.message.bytes)`
-  return new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and ${limit}`)
-}
 
 /** Warns if options are passed after the message. A number is tolerated, because `map` and `forEach` pass an index. */
 export function warnOfSendOptions (extra: unknown): void {

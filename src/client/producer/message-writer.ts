@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
+import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
 import {
@@ -10,8 +11,7 @@ import {
   namedTimestamp,
   noSuchPartition,
   SendBatchError,
-  type SentMessage,
-  tooLargeFor
+  type SentMessage
 } from './message-to-send.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { PartitionChoice } from './partitioner.ts'

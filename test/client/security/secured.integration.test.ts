@@ -168,6 +168,17 @@ t.test("a deleted user's consumer and producer fail with the reason", async t =>
   t.match(await stopped, { code: 'SASL_AUTHENTICATION_FAILED' })
 })
 
+t.test('a producer that is far over its quota learns why its next message is not sent', async t => {
+  await stage.addTopic('bulk')
+  const login = await stage.addUser('loader')
+  await stage.grant('loader', 'producer', { topic: ['bulk'] })
+  await stage.admin.setQuotas({ user: 'loader' }, { producer_byte_rate: 1000 })
+  const producer = stage.connect(t, { ...login, timeoutMs: 5000 }).producer()
+  await producer.send({ topic: 'bulk', value: Buffer.alloc(500_000) })
+  await t.rejects(producer.send({ topic: 'bulk', value: '' }), { code: 'THROTTLING_QUOTA_EXCEEDED' })
+  t.match(await stage.admin.getTopicInfo('bulk'), { partitions: [{ end: 1 }] })
+})
+
 t.test('a client certificate is the login on a listener that takes one', async t => {
   const listeners = [{ name: 'default', auth: ['certificate', 'scram-sha-256'] }] as const
   const { address } = await openSecuredBroker(t, folder, { listeners, logDir: await temporaryFolder(t) })
