@@ -95,7 +95,8 @@ t.test('an optional port serves TLS and plaintext, each from its first byte', as
 
 t.test('where TLS is required, plaintext passes only as an HTTP request that could be a probe', async t => {
   const { plain, channels, lines, metrics: row } = await setUp(t)
-  for (const text of ['\0\0\0\x10', 'POST /api']) t.equal(await echo(plain(), text), undefined)
+  t.equal(await echo(plain(), '\0\0\0\x10'), '\x15\x03\x03\0\x02\x02P', 'a Kafka client gets a TLS alert')
+  t.equal(await echo(plain(), 'POST /api'), undefined)
   t.match(lines, [/the listener main requires TLS.*SASL_SSL/])
   t.equal(row.at(metrics.tlsRejections), 2)
   t.equal(await echo(plain(), 'GET /health'), 'GET /health')
