@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { type Acl, clusterResource, Operation, ResourceType } from '../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { BrokerOptions } from '../../src/index.ts'
+import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openClient, temporaryFolder } from '../broker/kit.ts'
 import type { RawClient } from '../broker/raw-client.ts'
@@ -18,6 +19,8 @@ import {
   offsetAt,
   readAll
 } from '../broker/requests.ts'
+import fc from '../properties.ts'
+import { anyMessage, everyMessage } from '../protocol/values.ts'
 import { until } from '../until.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { allowing, connectAs, createAcls, createUsers, deleteAcls } from './raw-users.ts'
@@ -163,6 +166,24 @@ t.test('a denied request creates no topic', async t => {
   await client.call(apis.findCoordinator, 4, { keyType: 1, coordinatorKeys: ['any'] })
   const names = (await admin.call(apis.metadata, 12, { topics: null })).topics.map(({ name }) => name)
   t.same(names.filter(name => name === 'wished' || name === '__transactions'), [])
+})
+
+t.test('random requests reveal nothing of a hidden topic, and do not disturb other clients', async t => {
+  const types = [ResourceType.Topic, ResourceType.Group, ResourceType.TransactionalId]
+  const client = await userWith(t, 'curious', types.map(type => allowing('curious', Operation.All, 'orders', type)))
+  await createTopic(admin, 'orders')
+  // These fields keep a request from waiting, from going unanswered and from creating thousands of partitions.
+  const harmless = { maxWaitMs: 0, sessionTimeoutMs: -1, acks: -1, validateOnly: true }
+  const revealing: string[] = []
+  for (const { api, version, side, fields } of everyMessage()) {
+    if (side === 'response' || !(api.name in rules)) continue
+    for (const request of fc.sample(anyMessage(fields, version), 6)) {
+      const response = JSON.stringify(await client.call(api, version, { ...request, ...harmless }))
+      if (response.includes('"secret"') || response.includes(secretId)) revealing.push(`${api.name} ${version}`)
+    }
+  }
+  t.same(revealing, [])
+  t.equal((await offsetAt(admin, 'secret', -2)).errorCode, NONE)
 })
 
 t.test('a super user needs no ACL', async t => {

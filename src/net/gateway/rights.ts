@@ -38,7 +38,7 @@ export class Rights {
     return this.#isEnforced && !this.isSuperUser(client)
   }
 
-  /** Whether the client has the right, whatever the mode. Nothing is reported, so this suits the first of two ways. */
+  /** Whether the client has the right, whatever the mode. Nothing is reported, as another right may be enough. */
   holds (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return this.isSuperUser(client) || this.#security.authorizer.allows(client, operation, type, name)
   }

@@ -995,8 +995,6 @@ const adminProbes: readonly Probe[] = [
       validateOnly: true
     })
   }),
-  ...of('saslHandshake', { 'without a login': () => ({ mechanism: 'PLAIN' }) }),
-  ...of('saslAuthenticate', { 'without a login': () => ({ authBytes: bytes('any') }) }),
   ...of('describeQuorum', {
     'of the metadata': () => ({ topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }] }),
     'of a topic': ({ topic }) => ({ topics: [{ name: topic, partitions: [{ index: 0 }] }] })

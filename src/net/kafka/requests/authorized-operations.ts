@@ -1,6 +1,6 @@
 /**
- * The operations on each type of resource, as bits. Handlers offer all of them, and with security the API's rule removes
- * those that the client may not perform. Some clients hide the operations that they believe are forbidden.
+ * The operations on each type of resource, as bits. Handlers offer all of them, and with security the API's rule
+ * removes those that the client may not perform. Some clients hide the operations that they believe are forbidden.
  */
 import { Operation } from '../../../base/domain/acl.ts'
 

@@ -54,6 +54,7 @@ const guardsSession: Rule<'fetch'> = next => {
   })
   return (exchange, request, context) => {
     const isTaken = checked(exchange, request, context)
+    // If all partitions were denied, the function above was not called.
     if (exchange.isDenied) exchange.session.fetchSession = undefined
     return isTaken
   }

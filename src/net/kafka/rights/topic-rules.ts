@@ -12,9 +12,9 @@ import {
   both,
   cluster,
   type Condition,
+  depending,
   holds,
   type NamedTopic,
-  type Need,
   needs,
   shows,
   topic,
@@ -79,16 +79,18 @@ function withTopicOperations<
   }))
 }
 
-/** A client that may describe a topic but not delete it learns whether the topic exists. */
-const deletes: Need<NamedTopic> = unless<NamedTopic>(
-  holds(Delete, cluster),
-  both<NamedTopic, NamedTopic>(unless((_, { name }) => name === null, describes), (exchange, subject, context) => {
-    const denial = deletesTopic(exchange, subject, context)
-    return denial === undefined || !subject.name || exists(exchange, subject, context) ? denial : unknownTopic
-  })
-)
 const deletesTopic = needs(Delete, topic)
 const unknownTopic = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'there is no such topic' }
+
+/** A client that may describe a topic but not delete it learns whether the topic exists. */
+const deletesByName = both<NamedTopic, NamedTopic>(describes, (exchange, subject, context) => {
+  const denial = deletesTopic(exchange, subject, context)
+  return denial === undefined || exists(exchange, subject, context) ? denial : unknownTopic
+})
+const deletes = unless<NamedTopic>(
+  holds(Delete, cluster),
+  depending(({ name }) => name === null ? deletesTopic : deletesByName)
+)
 
 const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
   topic.nameOf(subject, context) ?? subject.topicId!
@@ -147,6 +149,7 @@ export const topicRules: Rules<TopicApi> = {
       const all = [...topics, ...topicNames.map(name => ({ name, topicId: zeroUuid }))]
       return next(exchange, { topics: all, topicNames: [], timeoutMs }, context)
     },
+    // A client that may not delete a topic by its id learns the name if it may describe the topic.
     amended(({ topics }, exchange, context) => ({
       topics: topics.map(row =>
         row.name === null && isShown(exchange, row, context) ? { ...row, name: topic.nameOf(row, context) } : row
