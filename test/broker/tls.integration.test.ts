@@ -85,7 +85,7 @@ t.test('a cluster with security on', async t => {
       const calls = new PeerCalls({ ...transportOf(mode), scheduler: nodeScheduler })
       await t.rejects(
         calls.discover({ host: '127.0.0.1', port: brokers.raftPorts[0]! }, 60_000),
-        /closed|ECONNRESET|handshake failed/
+        mode === 'on' ? /handshake failed/ : /the peer speaks TLS|ECONNRESET/
       )
     }
   })

@@ -21,8 +21,8 @@ const keepAliveMs = 10_000
  */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
 
-/** The record type and major version with which a TLS handshake begins. */
-const tlsHandshakeStart = 0x1603
+/** The record type and major version with which a TLS alert and a handshake begin. */
+const tlsRecordStarts = [0x1503, 0x1603]
 
 const nothing = new Uint8Array(0)
 
@@ -201,7 +201,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   invalidLength (size: number): void {
     this.#break(
-      size >>> 16 === tlsHandshakeStart
+      tlsRecordStarts.includes(size >>> 16)
         ? 'the peer speaks TLS, which this broker accepts only with security.mode migrate or on and security.links tls'
         : `a frame of ${size} bytes (at most ${this.frameBytesMax})`
     )

@@ -50,7 +50,7 @@ t.test('only a peer with the secret gets in, and both sides log the remedy', asy
     broker(t, 'off')
   ])
   t.match(await stranger.dial(a), { isOpen: false, end: { text: /handshake failed.*cluster.secret/, refused: false } })
-  t.match((await plain.dial(a)).frames.length, 0)
+  t.match(await plain.dial(a), { frames: { length: 0 }, end: { text: /the peer speaks TLS|ECONNRESET/ } })
   t.match(a.lines, [/cluster.secret is not in this broker's/, /speaks plaintext.*migrate or on/])
   t.equal(a.accepted.length, 0)
   t.match(await a.dial(plain), { isOpen: false, end: { text: /security.mode migrate or on/ } })
