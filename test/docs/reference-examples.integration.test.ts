@@ -24,7 +24,7 @@ const shortNames: Readonly<Record<string, string>> = {
 const surroundings = `
 import { type Broker, type ConsumedMessage, RingMQ, startBroker, type TransactionListener } from '${root}/src/index.ts'
 import { type Job, JobQueue, Task } from '${root}/src/jobs/index.ts'
-declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, queue: JobQueue
+declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, password: string, queue: JobQueue
 interface Order { item: string }
 declare function store (...values: unknown[]): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
