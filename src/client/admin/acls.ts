@@ -5,7 +5,7 @@ import { invalidArgument } from '../errors/error.ts'
 
 /** An entry of the access control list, which allows or denies a principal one operation on some resources. */
 export interface Acl {
-  /** The principal, such as `User:alice`. `User:*` means everybody. */
+  /** The principal, such as `User:alice`. `User:*` means all users. */
   readonly principal: string
   /** Allowing `Read`, `Write`, `Delete` or `Alter` also allows `Describe`. */
   readonly operation: AclOperation

@@ -1,4 +1,4 @@
-/** What all connections of a client share to secure themselves: the TLS context and the credentials. */
+/** The TLS context and the credentials, which all connections of a client share. */
 import type { Socket } from 'node:net'
 import type { HostPort } from '../../base/address.ts'
 import { Credentials } from './credentials.ts'
