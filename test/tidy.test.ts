@@ -86,7 +86,7 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
  */
 const homes: Readonly<Record<string, readonly string[]>> = {
   piscina: ['src/runtime/offload.ts'],
-  comlink: ['src/runtime/thread.ts'],
+  comlink: ['src/runtime/thread-control.ts'],
   '@msgpack/msgpack': ['src/base/encoding/msgpack.ts'],
   'lz4-napi': ['src/record/compression.ts'],
   snappy: ['src/record/compression.ts'],

@@ -2,6 +2,7 @@
 import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
+import type { ListenerConfig } from '../base/config/listeners.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import type { LoggerOptions } from '../base/logging/logger.ts'
 import type { HostPort } from '../base/address.ts'
@@ -52,6 +53,9 @@ export type ReactorSpec =
 /** Plain data that the broker hands to each thread. */
 export interface ReactorInit {
   readonly config: BrokerConfig
+  /** The main thread derives these two, so that no other thread loads the settings' parser. */
+  readonly defaults: BrokerConfig
+  readonly listenerConfigs: readonly ListenerConfig[]
   readonly metrics: SharedArrayBuffer
   /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer

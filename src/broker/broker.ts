@@ -8,6 +8,7 @@
  */
 import { availableParallelism } from 'node:os'
 import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
+import { listenersOf } from '../base/config/listeners.ts'
 import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
@@ -18,17 +19,16 @@ import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
-import { roundsMax } from './cleaner-queue.ts'
 import { version } from '../base/package-version.ts'
 import { type Discovery, openDiscovery } from '../discovery/discovery.ts'
 import type { DiscoveryMetrics } from '../discovery/etcd-registration.ts'
 import { findMembership } from '../discovery/find-membership.ts'
 import type { Membership } from '../discovery/membership.ts'
 import { raftAddresses } from '../discovery/newcomer.ts'
+import type { PeerCalls } from '../discovery/peer-calls.ts'
 import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import type { PeerCalls } from '../net/peers/peer-calls.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
@@ -47,6 +47,8 @@ import { startFields } from './log-lines/start.ts'
  * allocations are garbage within milliseconds, so the young generation need not grow to V8's default of 48 MiB.
  */
 const resourceLimits = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 12 }
+/** The most compaction rounds that run at a time, on all threads together. */
+const cleanerRoundsMax = 2
 
 /** Callbacks and controls for a program that runs a broker. */
 export interface BrokerHooks {
@@ -152,7 +154,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   })
   const place = securityFiles.then(async files =>
     await findPlace(config, {
-      calls: await peerCalls(config, files, mainMetrics, log.logger),
+      calls: peerCalls(config, files, mainMetrics, log.logger),
       threads,
       mayMissJobs,
       lowerSecurity: lowerSecurity === true,
@@ -335,9 +337,11 @@ function reactorInit (
   const { host, port, threadPorts } = first!
   return {
     config,
+    defaults: brokerConfig(),
+    listenerConfigs: listenersOf(config),
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
-    cleanerSlots: createSharedSlots(roundsMax),
+    cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
     threads,

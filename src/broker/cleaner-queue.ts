@@ -1,6 +1,6 @@
 /**
  * Runs the compaction rounds of one reactor thread, one at a time and in arrival order. A round also needs one of the
- * broker's {@link roundsMax} slots, which bounds the memory of all key maps. It runs on a thread of its own, so that
+ * broker's few slots, which bounds the memory of all key maps. It runs on a thread of its own, so that
  * recovery scans never queue behind it.
  */
 import { Cleaning, type CleaningLimits } from '../log/cleaning.ts'
@@ -9,7 +9,6 @@ import type { Offload } from '../runtime/offload.ts'
 import type { SharedSlots } from '../runtime/shared-slots.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
-export const roundsMax = 2
 const pollMs = 50
 /** The thread holds the key map between the steps of a round, so it must outlast a slow swap. */
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }

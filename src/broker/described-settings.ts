@@ -2,13 +2,13 @@
  * Translates the broker's configuration into Kafka's settings, for DescribeConfigs of brokers and for the defaults of
  * topics.
  */
-import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import { formatAddress, type HostPort } from '../base/address.ts'
-import { type BrokerConfig, brokerConfig } from '../base/config/config.ts'
-import { defaultListenerName, type ListenerConfig, listenersOf } from '../base/config/listeners.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import { defaultListenerName } from '../base/config/listener-names.ts'
+import type { ListenerConfig } from '../base/config/listeners.ts'
 import type { DescribedSetting, ValueType } from '../base/config/setting-value.ts'
 import { topicSettings } from '../base/config/topic-config.ts'
-import type { BrokerIdentity } from '../net/kafka/request-context.ts'
+import type { ReactorInit } from './actor-specs.ts'
 
 type Value = BrokerConfig[keyof BrokerConfig]
 
@@ -59,11 +59,8 @@ const constants: ReadonlyArray<[name: string, type: ValueType, value: string, do
 ]
 
 export function describedSettings (
-  config: BrokerConfig,
-  { nodeId, host, port }: BrokerIdentity,
-  advertised: readonly AdvertisedListener[] = []
+  { config, defaults, listenerConfigs, broker: { nodeId, host, port }, listeners: advertised }: ReactorInit
 ): ReadonlyMap<string, DescribedSetting> {
-  const defaults = brokerConfig()
   const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback'> => ({
     value: text(config[setting]),
     fallback: text(defaults[setting])
@@ -75,7 +72,7 @@ export function describedSettings (
     fallback: null,
     doc
   })
-  const listeners = listenersOf(config).filter(({ protocol }) => protocol === 'kafka')
+  const listeners = listenerConfigs.filter(({ protocol }) => protocol === 'kafka')
   const listed = (addressOf: (listener: ListenerConfig) => HostPort): string =>
     listeners.map(listener => `${kafkaName(listener)}://${formatAddress(addressOf(listener))}`).join()
   const settings: DescribedSetting[] = [

@@ -3,15 +3,11 @@ import { hostname } from 'node:os'
 import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import { formatAddress, isWildcard, parseAddress } from '../base/address.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
-import {
-  defaultJobsListenerName,
-  defaultListenerName,
-  type ListenerConfig,
-  listenersOf
-} from '../base/config/listeners.ts'
+import { defaultJobsListenerName, defaultListenerName } from '../base/config/listener-names.ts'
+import { type ListenerConfig, listenersOf } from '../base/config/listeners.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { holdPort, reservePort } from '../net/listener.ts'
-import { jobsPortTaken } from './log-lines/start.ts'
+import { jobsPortTaken } from './log-lines/jobs-port.ts'
 
 const portMax = 65_535
 

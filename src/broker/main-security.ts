@@ -2,8 +2,7 @@
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
-import { PeerCalls } from '../net/peers/peer-calls.ts'
-import { SocketTransport } from '../net/peers/socket-transport.ts'
+import type { PeerCalls } from '../discovery/peer-calls.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import { noAudit } from '../security/audit.ts'
 import { SecurityFiles } from '../security/security-files.ts'
@@ -47,17 +46,27 @@ export function shareSecurityFiles (
   files.onChange(share)
 }
 
-/** Returns the calls with which the broker finds its cluster. They are secured like the links. */
-export async function peerCalls (
-  config: BrokerConfig,
-  files: SecurityFiles,
-  row: MetricRow,
-  logger: Logger
-): Promise<PeerCalls> {
-  const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
-  if (config.securityMode !== 'off') {
-    const { secureLinks } = await import('./open-tls.ts')
-    secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
+/**
+ * Returns the calls with which the broker finds its cluster. They are secured like the links, and are loaded by the
+ * first call, which a standalone broker never makes.
+ */
+export function peerCalls (config: BrokerConfig, files: SecurityFiles, row: MetricRow, logger: Logger): PeerCalls {
+  const open = async (): Promise<PeerCalls> => {
+    const [{ PeerCalls }, { SocketTransport }] = await Promise.all([
+      import('../net/peers/peer-calls.ts'),
+      import('../net/peers/socket-transport.ts')
+    ])
+    const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
+    if (config.securityMode !== 'off') {
+      const { secureLinks } = await import('./open-tls.ts')
+      secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
+    }
+    return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
   }
-  return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
+  let calls: Promise<PeerCalls> | undefined
+  return {
+    discover: async (...args) => await (await (calls ??= open())).discover(...args),
+    join: async (...args) => await (await (calls ??= open())).join(...args),
+    listen: async (...args) => await (await (calls ??= open())).listen(...args)
+  }
 }

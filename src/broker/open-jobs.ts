@@ -1,20 +1,31 @@
 /** Creates the beanstalkd server, on the thread that listens for its clients. */
 import { hostname, machine, version as osVersion } from 'node:os'
+import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { Metric, MetricRow } from '../base/metrics/metrics.ts'
+import type { RandomSource } from '../base/prng.ts'
+import type { Descriptors } from '../disk/descriptors.ts'
+import type { Admit } from '../net/beanstalk/admission.ts'
 import { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { ClientSockets } from '../net/client-socket.ts'
 
 /** The memory for job bodies that are being received or are in flight to the leader. */
 const memoryBytes = 64 << 20
 
 export interface OpenJobsOptions {
   readonly init: ReactorInit
-  readonly ports: ReactorPorts
+  readonly ports: {
+    readonly clock: Clock
+    readonly random: RandomSource
+    readonly sockets: ClientSockets
+    readonly descriptors?: Descriptors
+  }
   readonly gateway: Gateway
+  /** Undefined if security is off. */
+  readonly admit: Admit | undefined
   readonly metrics: MetricRow
   readonly logger: Logger
   /** Returns the sum of a metric over all threads. */
@@ -26,13 +37,12 @@ export function openJobs (
     init,
     ports: { clock, random, sockets, descriptors },
     gateway,
+    admit,
     metrics,
     logger,
     total
   }: OpenJobsOptions
 ): JobsServer {
-  const { logins, rights, audit, quotas } = gateway
-  const security = init.config.securityMode === 'off' ? undefined : { logins: logins!, rights: rights!, audit, quotas }
   const server = new JobsServer(
     {
       connectionsMax: init.config.maxConnections,
@@ -47,7 +57,7 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets, security }
+    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets, admit }
   )
   gateway.security?.onChange(({ acls }) => {
     if (acls) server.checkRights()

@@ -6,7 +6,7 @@ import type { ProxiedConnections } from '../net/proxied-connections.ts'
 import { RateLimitedLogger } from '../net/rate-limited-logger.ts'
 import { Unstartable } from '../runtime/cell.ts'
 import type { ReactorSpec } from './actor-specs.ts'
-import { jobsPortTaken } from './log-lines/start.ts'
+import { jobsPortTaken } from './log-lines/jobs-port.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
 export interface ListenerParts {

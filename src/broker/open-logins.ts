@@ -1,5 +1,4 @@
 /** Connects the logins of a thread to its gateway and ports. This module is loaded only if security is not off. */
-import { listenersOf } from '../base/config/listeners.ts'
 import type { MetricRow } from '../base/metrics/metrics.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
 import { KafkaLogins } from '../net/kafka/login/kafka-logins.ts'
@@ -23,7 +22,7 @@ export function loginOpener (
     const logins = gateway.logins = new Logins(
       {
         isEnforced: config.securityMode === 'on',
-        listeners: listenersOf(config),
+        listeners: init.listenerConfigs,
         issuer: config.oauthIssuer,
         audience: config.oauthAudience
       },

@@ -17,7 +17,9 @@ import type { HttpPort } from '../net/kafka/kafka-server.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
 import type { Transport } from '../net/peers/transport.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
+import type { PeerLinks } from '../net/peers/peer-links.ts'
 import type { ReactorInit } from './actor-specs.ts'
+import type { openJobs } from './open-jobs.ts'
 import type { ClientTls } from './open-tls.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
@@ -50,7 +52,10 @@ export interface ReactorPorts {
   /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
   readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
   http(pages: HttpPages): HttpPort
+  /** These three load code that many threads never need. Loading takes real time, which a simulator must avoid. */
   decompress(): Promise<Decompress>
+  openJobs(): Promise<typeof openJobs>
+  peerLinks(): Promise<typeof PeerLinks>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
@@ -99,8 +104,9 @@ export function nodePorts (
       return openClientTls(parts)
     },
     http: pages => new HttpServer(pages),
-    // The codecs are loaded by the first search in a batch, so a broker that never opens one does not pay for them.
     decompress: async () => (await import('../record/compression.ts')).decompress,
+    openJobs: async () => (await import('./open-jobs.ts')).openJobs,
+    peerLinks: async () => (await import('../net/peers/peer-links.ts')).PeerLinks,
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()
       return () => clearInterval(timer)

@@ -3,8 +3,11 @@
  * only if security is not off, so that other brokers spend no memory on it.
  */
 import type { MetricRow } from '../base/metrics/metrics.ts'
+import { admit, type Admit } from '../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../net/gateway/gateway.ts'
 import { Quotas } from '../net/gateway/quotas.ts'
+import { Rights } from '../net/gateway/rights.ts'
+import { SecurityCache } from '../net/gateway/security-cache.ts'
 import type { KafkaLogins } from '../net/kafka/login/kafka-logins.ts'
 import { guard } from '../net/kafka/rights/rules.ts'
 import type { Guard } from '../net/kafka/routes.ts'
@@ -17,12 +20,14 @@ import type { ReactorPorts } from './reactor-ports.ts'
 
 export interface ReactorSecurity {
   readonly audit: Audit
-  readonly policy: GatewayOptions['policy']
+  readonly openRights: GatewayOptions['openRights']
   /**
    * Gives a new incarnation of the network actor its quotas and logins.
    * @returns the parts that its Kafka server needs
    */
   secure(gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
+  /** Returns the function that identifies the beanstalkd clients of a gateway that has been secured. */
+  admitToJobs(gateway: Gateway): Admit
   /** Writes the rest of the audit log. */
   close(): Promise<void>
 }
@@ -30,16 +35,22 @@ export interface ReactorSecurity {
 /** @throws if the audit log cannot be created */
 export function openSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): ReactorSecurity {
   const { securityMode, securitySuperUsers } = context.init.config
+  const policy = { isEnforced: securityMode === 'on', superUsers: securitySuperUsers }
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
   const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
   return {
     audit,
-    policy: { isEnforced: securityMode === 'on', superUsers: securitySuperUsers },
+    openRights: source => {
+      const security = new SecurityCache(source)
+      return { security, rights: new Rights(policy, security, audit) }
+    },
     secure: (gateway, metrics, requestMemoryBytes) => {
       gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, clock: ports.clock, metrics })
       return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
     },
+    admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>
+      admit(connection, listener, { logins: logins!, rights: rights!, audit, quotas, port }, resume),
     close
   }
 }

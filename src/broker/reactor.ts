@@ -16,7 +16,7 @@ import { partitionCodecs } from '../actors/partition/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
 import { Votes } from '../replica/votes.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
-import { defaultListenerName, listenersOf } from '../base/config/listeners.ts'
+import { defaultListenerName } from '../base/config/listener-names.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
@@ -40,10 +40,8 @@ import { KafkaServer } from '../net/kafka/kafka-server.ts'
 import { readJoinRequest } from '../discovery/responses.ts'
 import { comeBack, type CameBack } from '../discovery/rejoin.ts'
 import { discoveredOf } from '../discovery/membership.ts'
-import { PeerLinks } from '../net/peers/peer-links.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
-import { openJobs } from './open-jobs.ts'
 import { openListener } from './open-listener.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -315,7 +313,7 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
-      policy: this.#security?.policy,
+      openRights: this.#security?.openRights,
       audit: this.#security?.audit ?? noAudit,
       credits: new Credits({
         countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
@@ -352,16 +350,18 @@ class Reactor {
     return gateway
   }
 
-  #openJobs (): JobsServer {
-    this.#jobs ??= openJobs({
+  /** Returns a function that returns the current incarnation's server, and creates it for the first client. */
+  async #loadJobs (): Promise<() => JobsServer> {
+    const openJobs = await this.#ports.openJobs()
+    return () => (this.#jobs ??= openJobs({
       init: this.#context.init,
       ports: this.#ports,
       gateway: this.#gateway!,
+      admit: this.#security?.admitToJobs(this.#gateway!),
       metrics: this.#metrics,
       logger: this.#logger,
       total: this.#total
-    })
-    return this.#jobs
+    }))
   }
 
   #fetchReader (): FetchReader {
@@ -386,7 +386,8 @@ class Reactor {
 
   /** Listens once this thread has the metadata. An earlier client would be told that its topics do not exist. */
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
-    const config = listenersOf(this.#config).find(({ name }) => name === spec.name)!
+    const config = this.#context.init.listenerConfigs.find(({ name }) => name === spec.name)!
+    const jobs = config.protocol === 'jobs' ? await this.#loadJobs() : undefined
     const { clock } = this.#ports
     let logAt = this.#context.thread === 0 && spec.name === defaultListenerName
       ? clock.monotonicMs() + logWaitMs
@@ -400,8 +401,8 @@ class Reactor {
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
       await this.#ports.sleep(listenPollMs)
     }
-    const serve = config.protocol === 'jobs'
-      ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote, config)
+    const serve = jobs !== undefined
+      ? (handle: unknown, remote: string) => jobs().accept(handle, remote, config)
       : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
     const accept = this.#tls?.before(config, serve) ?? serve
     const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
@@ -469,6 +470,7 @@ class Reactor {
     const { membership, directoryId, raftAddress, incarnation } = init
     const { clusterId, member, nodeId, metadataInitialVoters: founders, peers } = membership
     const me = { nodeName: this.#config.nodeId, directoryId, address: raftAddress! }
+    const PeerLinks = await this.#ports.peerLinks()
     return await PeerLinks.open({
       identity: { clusterId, member, nodeName: this.#config.nodeId, directoryId, incarnation },
       thread,

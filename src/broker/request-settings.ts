@@ -24,11 +24,12 @@ export const reachableThreads = (
     : { ports: threadPorts, threadOf: actor => threadOf(system.placement.lookup(actor)) }
 
 export function requestSettings (context: ThreadContext<ReactorInit>, logger: Logger): Settings {
-  const { init: { config, broker, listeners, logger: { sharedLevel } }, thread, system } = context
+  const { init, thread, system } = context
+  const { config, logger: { sharedLevel } } = init
   return {
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
-    brokerSettings: describedSettings(config, broker, listeners),
+    brokerSettings: describedSettings(init),
     logLevel: sharedLevel === undefined ? undefined : announced(new SharedLevel(sharedLevel), logger),
     topicDefaults: {
       ...compressionDefaults(config),

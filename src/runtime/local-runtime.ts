@@ -7,7 +7,7 @@ import { actorsMax, createPlacement, Placement } from './placement.ts'
 import type { ActorSpec, Placer, Program, RunningProgram } from './program.ts'
 import { nodeScheduler, type Scheduler } from './scheduler.ts'
 import type { SystemLimits } from './system-options.ts'
-import { factoryOf } from './thread.ts'
+import { factoryOf } from './serve-thread.ts'
 
 export interface LocalRuntimeOptions<Init> {
   readonly program: Program<Init>

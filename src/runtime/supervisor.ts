@@ -16,7 +16,8 @@ import type { ActorSpec, Placer } from './program.ts'
 import { RingMesh } from './ring-mesh.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { SystemLimits } from './system-options.ts'
-import { CallExpired, Thread, ThreadGone, type RemoteControl, type ThreadEnd, type ThreadStats } from './thread.ts'
+import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
+import { CallExpired, type RemoteControl, type ThreadStats } from './thread-control.ts'
 import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 
 export const supervisorDefaults = {

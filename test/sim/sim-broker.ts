@@ -4,6 +4,7 @@
  */
 import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
+import { listenersOf } from '../../src/base/config/listeners.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
 import { createSharedSlots } from '../../src/runtime/shared-slots.ts'
 import { createBuckets } from '../../src/runtime/shared-buckets.ts'
@@ -14,6 +15,7 @@ import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
+import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import {
   controllerName,
   groupsName,
@@ -24,6 +26,7 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
+import { openJobs } from '../../src/broker/open-jobs.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor-ports.ts'
 import { decompress } from '../../src/record/compression.ts'
@@ -258,6 +261,8 @@ export class SimBroker {
     const raft = raftAddresses(config)
     const init: ReactorInit = {
       config,
+      defaults: brokerConfig(),
+      listenerConfigs: listenersOf(config),
       metrics: createMetrics(2),
       topicMetrics: createTopicMetrics(1, 0),
       cleanerSlots: createSharedSlots(1),
@@ -342,6 +347,8 @@ export class SimBroker {
       },
       http: () => ({ serve: connection => connection.destroy('no HTTP here') }),
       decompress: async () => decompress,
+      openJobs: async () => openJobs,
+      peerLinks: async () => PeerLinks,
       every: (periodMs, callback) => {
         let cancel = (): void => {}
         const again = (): void => {

@@ -3,7 +3,7 @@
  * node.
  */
 import { hostPattern } from '../../base/address.ts'
-import { listenersMax } from '../../base/config/listeners.ts'
+import { listenersMax } from '../../base/config/listener-names.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/domain/ids.ts'
 import { securityLevel } from '../../base/versions.ts'

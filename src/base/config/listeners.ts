@@ -4,6 +4,7 @@
  */
 import { type HostPort, parseAddress, parseBindAddress } from '../address.ts'
 import { suggestion } from '../text/nearest.ts'
+import { defaultJobsListenerName, defaultListenerName } from './listener-names.ts'
 import {
   advertisedAddress,
   bindAddress,
@@ -27,11 +28,6 @@ export type SecurityMode = 'off' | 'migrate' | 'on'
 const scramMechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const saslMechanisms = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER'] as const
 export type ListenerMechanism = typeof saslMechanisms[number]
-
-export const defaultListenerName = 'default'
-/** The name of the listener on `jobs_port`. */
-export const defaultJobsListenerName = 'default-jobs'
-export const listenersMax = 16
 
 /** An entry of the setting `listeners`, with the keys of a configuration file. */
 export interface ListenerEntry {

@@ -1,6 +1,7 @@
 /** The broker settings for listeners, TLS, logins and rights, and the checks of how they fit together. */
 import { parseText } from './config-file.ts'
-import { type ListenerEntry, listenersMax } from './listeners.ts'
+import { listenersMax } from './listener-names.ts'
+import type { ListenerEntry } from './listeners.ts'
 import {
   duration,
   entries,

@@ -22,6 +22,3 @@ export function changedSettings (config: BrokerConfig): Record<string, unknown> 
   const changed = settingNames.filter(name => JSON.stringify(config[name]) !== JSON.stringify(defaults[name]))
   return Object.fromEntries(changed.map(name => [settings[name].key, config[name]]))
 }
-
-export const jobsPortTaken =
-  'another program listens on the port for jobs, so this broker serves none; choose another with --jobs-port, or 0'

@@ -11,7 +11,7 @@ import type { Throttle } from '../gateway/throttle.ts'
 import type { Logins } from '../login/logins.ts'
 import { CommandRights, type CommandRightsParts } from './command-rights.ts'
 
-export interface JobsSecurity extends Omit<CommandRightsParts, 'port'> {
+interface AdmissionParts extends CommandRightsParts {
   readonly logins: Pick<Logins, 'identify' | 'isReady'>
   readonly quotas?: Pick<Quotas, 'open'> | undefined
 }
@@ -25,11 +25,19 @@ export interface Admission {
   closed(): void
 }
 
+/** {@link admit} with the security services of a thread. */
+export type Admit = (
+  connection: Pick<Connection, 'remote' | 'channel'>,
+  listener: ListenerConfig,
+  port: CommandRightsParts['port'],
+  resume: () => void
+) => Admission
+
 /** @param resume  called when a throttle ends */
 export function admit (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,
-  parts: JobsSecurity & CommandRightsParts,
+  parts: AdmissionParts,
   resume: () => void
 ): Admission {
   const { logins, audit } = parts

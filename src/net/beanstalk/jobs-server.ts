@@ -16,7 +16,7 @@ import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
-import { admit, type JobsSecurity } from './admission.ts'
+import type { Admit } from './admission.ts'
 import { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
 import { Session, type SessionHost } from './session.ts'
@@ -54,7 +54,7 @@ export interface JobsServerParts {
   readonly logger: Logger
   readonly sockets?: ClientSockets
   /** Undefined if security is off. */
-  readonly security?: JobsSecurity | undefined
+  readonly admit?: Admit | undefined
 }
 
 export class JobsServer implements ProtocolServer, SessionHost {
@@ -68,7 +68,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #options: JobsServerOptions
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
-  readonly #security: JobsSecurity | undefined
+  readonly #admit: Admit | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** Each flush writes a single buffer, so the joiner needs no memory. */
   readonly #joiner = new WriteJoiner(0)
@@ -85,18 +85,12 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.#options = options
     this.#warnings = new RateLimitedLogger(parts.logger)
     this.#sockets = parts.sockets
-    this.#security = parts.security
+    this.#admit = parts.admit
   }
 
   /** Starts a session on an accepted socket. */
   accept (handle: unknown, remote: string, listener: ListenerConfig): void {
-    const admission = this.#security &&
-      admit(
-        { remote, channel: channelOf(handle) },
-        listener,
-        { ...this.#security, port: this.port },
-        () => session.dirty()
-      )
+    const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.port, () => session.dirty())
     const rejection = this.isDraining
       ? stopReason
       : admission?.rejection ?? rejectionOf(handle, this.#sessions.size, this.#options)

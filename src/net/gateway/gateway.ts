@@ -38,8 +38,8 @@ import { forwardToLeader } from './leader-requests.ts'
 import { MetadataCache } from './metadata-cache.ts'
 import type { QuotaReport, Quotas } from './quotas.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
-import { Rights, type RightsPolicy } from './rights.ts'
-import { SecurityCache } from './security-cache.ts'
+import type { Rights } from './rights.ts'
+import type { SecurityCache, SecuritySource } from './security-cache.ts'
 import type { ReportSecurity, SecurityReported } from './security-report.ts'
 
 const resubscribeMs = 5
@@ -69,7 +69,7 @@ export interface GatewayOptions {
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
   /** Undefined if security is off. */
-  readonly policy?: RightsPolicy | undefined
+  readonly openRights?: ((source: SecuritySource) => { security: SecurityCache, rights: Rights }) | undefined
   readonly audit?: Audit
 }
 
@@ -146,13 +146,14 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, incarnation, controller, groups, links, runtime, credits, policy, audit }: GatewayOptions) {
+  constructor ({ self, incarnation, controller, groups, links, runtime, credits, openRights, audit }: GatewayOptions) {
     this.self = self
     this.controller = controller
     this.links = links
     this.audit = audit ?? noAudit
-    this.security = policy && this.#makeSecurity()
-    this.rights = policy && new Rights(policy, this.security!, this.audit)
+    const secured = openRights?.(this.#securitySource())
+    this.security = secured?.security
+    this.rights = secured?.rights
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits
@@ -162,15 +163,15 @@ export class Gateway implements Actor {
     })
   }
 
-  #makeSecurity (): SecurityCache {
-    return new SecurityCache({
+  #securitySource (): SecuritySource {
+    return {
       sync: (version, done) => {
         this.call(this.controller, { kind: 'sync-security', version }, subscribeDeadlineMs, reply => {
           done(reply.kind === 'security-synced' ? reply as SecuritySynced : undefined)
         })
       },
       later: (delayMs, timeUp) => this.onTimer(delayMs, { timeUp })
-    })
+    }
   }
 
   /** Whether this thread has the metadata that it needs to serve clients. */

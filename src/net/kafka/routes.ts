@@ -5,10 +5,9 @@
 import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange, Session } from './session.ts'
+import type { securityRoutes } from './security-routes.ts'
 import type { RequestContext } from './request-context.ts'
-import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
-import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/client-quotas.ts'
 import {
   handleClusterStatus,
   handleDescribeCluster,
@@ -52,7 +51,6 @@ import {
   handleElectLeaders,
   handleListPartitionReassignments
 } from './requests/reassignments.ts'
-import { handleExplainAccess, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -62,7 +60,6 @@ import {
   handleInitProducerId
 } from './requests/transactions.ts'
 import { handleTxnOffsetCommit } from './requests/txn-offset-commit.ts'
-import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/users.ts'
 import { handleWriteTxnMarkers } from './requests/write-txn-markers.ts'
 
 export type Handler<Name extends ApiName> = (
@@ -81,6 +78,21 @@ export interface Guard {
   reviewSessions(sessions: Iterable<Session>, context: RequestContext): void
 }
 
+let loaded: typeof securityRoutes | undefined
+
+/** With security off, few brokers ever get a security request, so the first one waits for its handler to load. */
+function loadedLate<Name extends keyof typeof securityRoutes> (name: Name): Handler<Name> {
+  return (exchange, request, context) => {
+    if (loaded !== undefined) return (loaded[name] as Handler<Name>)(exchange, request, context)
+    const { connection } = exchange.session
+    import('./security-routes.ts').then(({ securityRoutes }) => {
+      loaded = securityRoutes
+      connection.resume()
+    }, (error: Error) => connection.destroy(`cannot load the handler of ${name}: ${error.message}`))
+    return false
+  }
+}
+
 /** The server handles ApiVersions itself, because that request may come in an unsupported version. */
 export const routes: Routes = {
   produce: handleProduce,
@@ -95,9 +107,9 @@ export const routes: Routes = {
   describeQuorum: handleDescribeQuorum,
   describeLogDirs: handleDescribeLogDirs,
   clusterStatus: handleClusterStatus,
-  whoAmI: handleWhoAmI,
-  explainAccess: handleExplainAccess,
-  securityStatus: handleSecurityStatus,
+  whoAmI: loadedLate('whoAmI'),
+  explainAccess: loadedLate('explainAccess'),
+  securityStatus: loadedLate('securityStatus'),
   drainBroker: handleDrainBroker,
   unregisterBroker: handleUnregisterBroker,
   updateFeatures: handleUpdateFeatures,
@@ -105,13 +117,13 @@ export const routes: Routes = {
   alterConfigs: handleAlterConfigs,
   incrementalAlterConfigs: handleIncrementalAlterConfigs,
   listConfigResources: handleListConfigResources,
-  describeAcls: handleDescribeAcls,
-  createAcls: handleCreateAcls,
-  deleteAcls: handleDeleteAcls,
-  describeUserScramCredentials: handleDescribeUserScramCredentials,
-  alterUserScramCredentials: handleAlterUserScramCredentials,
-  describeClientQuotas: handleDescribeClientQuotas,
-  alterClientQuotas: handleAlterClientQuotas,
+  describeAcls: loadedLate('describeAcls'),
+  createAcls: loadedLate('createAcls'),
+  deleteAcls: loadedLate('deleteAcls'),
+  describeUserScramCredentials: loadedLate('describeUserScramCredentials'),
+  alterUserScramCredentials: loadedLate('alterUserScramCredentials'),
+  describeClientQuotas: loadedLate('describeClientQuotas'),
+  alterClientQuotas: loadedLate('alterClientQuotas'),
   alterPartitionReassignments: handleAlterPartitionReassignments,
   listPartitionReassignments: handleListPartitionReassignments,
   electLeaders: handleElectLeaders,

@@ -6,6 +6,7 @@
  */
 import type { ApiName } from '../../../protocol/apis.ts'
 import { type Guard, type Handler, routes } from '../routes.ts'
+import { securityRoutes } from '../security-routes.ts'
 import { clusterRules } from './cluster-rules.ts'
 import { configRules } from './config-rules.ts'
 import { groupRules } from './group-rules.ts'
@@ -31,7 +32,7 @@ export const rules: Rules<GuardedApi> = {
 
 export const guard: Guard = {
   routes: Object.fromEntries(
-    Object.entries(routes).map(([name, handler]) => [
+    Object.entries({ ...routes, ...securityRoutes }).map(([name, handler]) => [
       name,
       (rules[name as GuardedApi] as Rule<any>)(handler as Handler<any>)
     ])

@@ -1,0 +1,54 @@
+/** Every module costs each thread about 25 KiB, so a broker must not load what its settings do not need. */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { startRingmq } from '../../bench/subjects.ts'
+import { RingMQ } from '../../src/client/index.ts'
+import { freePort } from '../ports.ts'
+import { until } from '../until.ts'
+import { temporaryFolder } from './kit.ts'
+
+const security = new RegExp([
+  '^node:(tls|https)$',
+  '/node_modules/(jose|@peculiar)/',
+  '/src/(sasl|net/tls|net/login|net/kafka/login|net/kafka/rights)/',
+  '/src/net/(tls-socket|kafka/security-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
+  '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
+  '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
+  '/src/broker/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
+].join('|'))
+
+t.test('a standalone broker with security off', async t => {
+  const folder = await temporaryFolder(t)
+  const broker = await startRingmq({
+    flush: 'os',
+    threads: 2,
+    dataDir: join(folder, 'data'),
+    flags: ['--jobs-port', String(await freePort())],
+    env: { NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'module-probe.cjs'))}`, MODULE_PROBE: folder }
+  })
+  await using stack = new AsyncDisposableStack()
+  stack.defer(async () => await broker.stop())
+  const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeoutMs: '1m' })).admin()
+  /** Returns the matching modules of the main thread and both reactors. */
+  const loaded = async (pattern: RegExp): Promise<string[][]> => {
+    const sinceMs = Date.now()
+    const paths = ['0', '1', '2'].map(thread => join(folder, thread))
+    const read = (path: string): { atMs: number, modules: string[] } => JSON.parse(readFileSync(path, 'utf8'))
+    await until(() => paths.every(path => existsSync(path) && read(path).atMs > sinceMs))
+    return paths.map(path => read(path).modules.filter(name => pattern.test(name)))
+  }
+  const threadsWith = async (pattern: RegExp): Promise<boolean[]> =>
+    (await loaded(pattern)).map(modules => modules.length > 0)
+
+  await admin.createTopic({ name: 'orders' })
+  t.same(await loaded(security), [[], [], []], 'loads neither TLS nor the security modules')
+  t.same(await threadsWith(/^node:net$/), [true, true, true], 'the probe sees built-in modules')
+  t.same(await threadsWith(/peer-links\.ts/), [false, false, false], 'loads no links')
+  t.same(await threadsWith(/actor-system\.ts|\/src\/log\//), [false, true, true], 'only reactors load actors and logs')
+  t.same(await threadsWith(/valibot/), [true, false, false], 'only the main thread parses settings')
+  t.same(await threadsWith(/jobs-server\.ts/), [false, true, false], 'only one thread loads the beanstalkd server')
+
+  t.same(await admin.listUsers(), [], 'serves a security request')
+  t.match((await loaded(security)).flat().join(), /security-routes/, 'and loads its handler then')
+})
