@@ -4,6 +4,7 @@
  */
 import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../base/domain/acl.ts'
 import { canonicalAddress } from './ip-address.ts'
+import { nameLengthMax } from './tables.ts'
 
 /** The part of a caller that ACLs can name. */
 export interface Subject {
@@ -26,6 +27,14 @@ interface Rule {
   readonly denied: number
 }
 
+/** The rules of one principal. */
+interface Patterns {
+  /** By {@link patternKey}. */
+  readonly rules: Map<string, Rule[]>
+  /** How many prefixes have each length. A lookup tries only these lengths. */
+  readonly prefixLengths: Map<number, number>
+}
+
 /** The cached decisions for one subject. */
 interface Decisions {
   /** The allowed operations, by resource type and name. */
@@ -45,10 +54,8 @@ const allOperations = Object.values(Operation).filter(code => code > Operation.A
 const implyDescribe = bit(Operation.Read) | bit(Operation.Write) | bit(Operation.Delete) | bit(Operation.Alter)
 
 export class Authorizer {
-  /** The rules by principal and {@link patternKey}. */
-  readonly #rules = new Map<string, Map<string, Rule[]>>()
-  /** How many prefixes have each length. A lookup tries only these lengths. */
-  readonly #prefixLengths = new Map<number, number>()
+  /** By principal. */
+  readonly #patterns = new Map<string, Patterns>()
   /** By principal and host. Nested maps spare each hit the allocation of a combined key. */
   readonly #cache = new Map<string, Map<string, Decisions>>()
   #cached = 0
@@ -63,29 +70,29 @@ export class Authorizer {
   }
 
   add (acl: Acl): void {
-    const patterns = this.#rules.get(acl.principal) ?? new Map<string, Rule[]>()
+    const patterns = this.#patterns.get(acl.principal) ?? { rules: new Map(), prefixLengths: new Map() }
     const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName)
-    const rules = patterns.get(key)
-    if (rules === undefined) patterns.set(key, [ruleOf(acl)])
+    const rules = patterns.rules.get(key)
+    if (rules === undefined) patterns.rules.set(key, [ruleOf(acl)])
     else rules.push(ruleOf(acl))
-    this.#rules.set(acl.principal, patterns)
-    this.#changed(acl, 1)
+    this.#patterns.set(acl.principal, patterns)
+    this.#changed(patterns, acl, 1)
   }
 
   /** @param acl  the very object that was added */
   remove (acl: Acl): void {
-    const patterns = this.#rules.get(acl.principal)!
+    const patterns = this.#patterns.get(acl.principal)!
     const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName)
-    const rules = patterns.get(key)!
+    const rules = patterns.rules.get(key)!
     rules.splice(rules.findIndex(rule => rule.acl === acl), 1)
-    if (rules.length === 0) patterns.delete(key)
-    if (patterns.size === 0) this.#rules.delete(acl.principal)
-    this.#changed(acl, -1)
+    if (rules.length === 0) patterns.rules.delete(key)
+    if (patterns.rules.size === 0) this.#patterns.delete(acl.principal)
+    this.#changed(patterns, acl, -1)
   }
 
   /**
    * Returns the allowed operations, each as the bit `1 << operation`. They may include operations that mean nothing for
-   * the resource type. A repeated call allocates nothing.
+   * the resource type. A repeated call allocates nothing, if any ACL allows something.
    */
   operations (subject: Subject, type: number, name: string): number {
     const known = this.#cache.get(subject.principal)?.get(subject.host)?.operations[type]?.get(name)
@@ -96,8 +103,11 @@ export class Authorizer {
       allowed |= rule.allowed
       denied |= rule.denied
     }
-    const { operations } = this.#decisionsWithCapacity(subject, name)
-    ;(operations[type] ??= new Map()).set(name, allowed & ~denied)
+    // Clients can make up any number of names, and V8 hashes very long strings by their length alone.
+    if (allowed !== 0 && name.length <= nameLengthMax) {
+      const { operations } = this.#decisionsWithCapacity(subject, name)
+      ;(operations[type] ??= new Map()).set(name, allowed & ~denied)
+    }
     return allowed & ~denied
   }
 
@@ -126,7 +136,7 @@ export class Authorizer {
   #isAnyAllowed (subject: Subject, operation: number, type: number): boolean {
     const host = hostOf(subject)
     for (const patterns of this.#patternsOf(subject)) {
-      for (const rules of patterns.values()) {
+      for (const rules of patterns.rules.values()) {
         const { resourceType, patternType, resourceName } = rules[0]!.acl
         if (resourceType !== type || !rules.some(rule => isFor(rule, host) && (rule.allowed & bit(operation)) !== 0)) {
           continue
@@ -143,18 +153,24 @@ export class Authorizer {
   }
 
   #matching (subject: Subject, type: number, name: string): Rule[] {
-    const keys = [patternKey(type, PatternType.Literal, name), patternKey(type, PatternType.Literal, wildcard)]
-    for (const length of this.#prefixLengths.keys()) {
-      if (length <= name.length) keys.push(patternKey(type, PatternType.Prefixed, name.slice(0, length)))
+    const found: Rule[] = []
+    for (const { rules, prefixLengths } of this.#patternsOf(subject)) {
+      const add = (patternType: number, pattern: string): void => {
+        for (const rule of rules.get(patternKey(type, patternType, pattern)) ?? []) found.push(rule)
+      }
+      add(PatternType.Literal, name)
+      add(PatternType.Literal, wildcard)
+      for (const length of prefixLengths.keys()) {
+        if (length <= name.length) add(PatternType.Prefixed, name.slice(0, length))
+      }
     }
+    if (found.length === 0) return found
     const host = hostOf(subject)
-    return this.#patternsOf(subject)
-      .flatMap(patterns => keys.flatMap(key => patterns.get(key) ?? []))
-      .filter(rule => isFor(rule, host))
+    return found.filter(rule => isFor(rule, host))
   }
 
-  #patternsOf ({ principal }: Subject): Array<Map<string, Rule[]>> {
-    return [this.#rules.get(principal), this.#rules.get(anyPrincipal)].filter(patterns => patterns !== undefined)
+  #patternsOf ({ principal }: Subject): Patterns[] {
+    return [this.#patterns.get(principal), this.#patterns.get(anyPrincipal)].filter(patterns => patterns !== undefined)
   }
 
   /** Returns the cached decisions of a subject, after making space for one about `name`. */
@@ -172,12 +188,12 @@ export class Authorizer {
     return decisions
   }
 
-  #changed ({ patternType, resourceName: { length } }: Acl, change: 1 | -1): void {
+  #changed ({ prefixLengths }: Patterns, { patternType, resourceName: { length } }: Acl, change: 1 | -1): void {
     this.#forget()
     if (patternType !== PatternType.Prefixed) return
-    const count = (this.#prefixLengths.get(length) ?? 0) + change
-    if (count === 0) this.#prefixLengths.delete(length)
-    else this.#prefixLengths.set(length, count)
+    const count = (prefixLengths.get(length) ?? 0) + change
+    if (count === 0) prefixLengths.delete(length)
+    else prefixLengths.set(length, count)
   }
 
   #forget (): void {

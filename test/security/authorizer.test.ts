@@ -90,16 +90,23 @@ t.test('a host matches however its address is written', async t => {
 })
 
 t.test('the cache is bounded, also for long names', async t => {
-  const authorizer = new Authorizer([aclOf()])
-  const long = 'x'.repeat(30_000)
+  const authorizer = new Authorizer([aclOf({ resourceName: '*' })])
+  const long = 'x'.repeat(1000)
   let most = 0
-  for (let i = 0; i < 300; i++) {
+  for (let i = 0; i < 7000; i++) {
     authorizer.operations(alice, Topic, long + i)
     most = Math.max(most, authorizer.cached)
   }
   t.ok(most > cachedMax / 2 && most <= cachedMax)
   t.ok(authorizer.cached < most)
   t.ok(authorizer.allows(alice, Read, Topic, 'orders'))
+})
+
+t.test('names without any right, and very long ones, do not displace cached decisions', async t => {
+  const authorizer = new Authorizer([aclOf({ resourceName: '*' })])
+  t.notOk(authorizer.allows({ ...alice, principal: 'User:bob' }, Read, Topic, 'orders'))
+  t.ok(authorizer.allows(alice, Read, Topic, 'x'.repeat(20_000)))
+  t.equal(authorizer.cached, 0)
 })
 
 t.test('filters select by pattern type as in Kafka', async t => {
