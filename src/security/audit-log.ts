@@ -14,6 +14,8 @@ import { FindingTable } from './audit-findings.ts'
 export const mergeMs = 10_000
 /** The most distinct events of one type in a period. */
 export const distinctMax = 1000
+/** Beyond that limit, a client still gets this many, up to twice the limit, so that a flood cannot hide other clients. */
+const distinctPerClient = 10
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512
 
@@ -28,17 +30,22 @@ export interface AuditLogOptions {
 }
 
 type Fields = Readonly<Record<string, string | undefined>>
-type Repeats = Map<string, { readonly fields: Fields, count: number }>
+
+/** The distinct events of one type in a period. */
+class Repeats {
+  readonly events = new Map<string, { readonly fields: Fields, count: number }>()
+  readonly countsByClient = new Map<string, number>()
+}
 
 export class AuditLog implements Audit {
   readonly #options: AuditLogOptions
   readonly #findings = new FindingTable()
   /** The events of the current period. */
   readonly #repeats: Readonly<Record<'logins' | 'failedLogins' | 'denials' | 'failedChanges', Repeats>> = {
-    logins: new Map(),
-    failedLogins: new Map(),
-    denials: new Map(),
-    failedChanges: new Map()
+    logins: new Repeats(),
+    failedLogins: new Repeats(),
+    denials: new Repeats(),
+    failedChanges: new Repeats()
   }
   /** The events that were lost in the current period. */
   #lost = 0
@@ -49,7 +56,9 @@ export class AuditLog implements Audit {
 
   login (client: AuditedClient, { mechanism, failure }: Login): void {
     const isAccepted = failure === undefined
-    this.#merge(isAccepted ? this.#repeats.logins : this.#repeats.failedLogins, {
+    const { logins, failedLogins } = this.#repeats
+    // A stranger can claim any principal.
+    this.#merge(isAccepted ? logins : failedLogins, isAccepted ? client.principal : client.host, {
       event: 'login',
       outcome: isAccepted ? 'accepted' : 'rejected',
       ...clientFields(client),
@@ -62,7 +71,12 @@ export class AuditLog implements Audit {
     const denied = { ...clientFields(client), api, operation, resource: shown(resource) }
     if (!isEnforced) this.#findings.note({ kind: 'would-deny', ...denied }, this.#options.wallMs())
     const outcome = isEnforced ? 'denied' : 'would-deny'
-    this.#merge(this.#repeats.denials, { event: 'access', outcome, ...denied, acl: acl && shown(acl) })
+    this.#merge(this.#repeats.denials, client.principal, {
+      event: 'access',
+      outcome,
+      ...denied,
+      acl: acl && shown(acl)
+    })
   }
 
   change (client: AuditedClient, { api, resource, detail, failure }: Change): void {
@@ -76,7 +90,7 @@ export class AuditLog implements Audit {
       reason: failure && shown(failure)
     }
     if (failure === undefined) this.#options.writeChange(this.#line(fields))
-    else this.#merge(this.#repeats.failedChanges, fields)
+    else this.#merge(this.#repeats.failedChanges, client.principal, fields)
   }
 
   insecure (connection: InsecureConnection): () => void {
@@ -95,24 +109,27 @@ export class AuditLog implements Audit {
 
   /** Writes the repeats and the losses of the period. Call it every {@link mergeMs}, and before the log closes. */
   endPeriod (): void {
-    for (const repeats of Object.values(this.#repeats)) {
-      for (const { fields, count } of repeats.values()) {
+    for (const { events, countsByClient } of Object.values(this.#repeats)) {
+      for (const { fields, count } of events.values()) {
         if (count > 0) this.#options.writeOther(this.#line({ ...fields, count }))
       }
-      repeats.clear()
+      events.clear()
+      countsByClient.clear()
     }
     const count = this.#lost
     this.#lost = 0
     if (count > 0) this.#options.writeChange(this.#line({ event: 'lost', count }))
   }
 
-  #merge (repeats: Repeats, fields: Fields): void {
+  #merge ({ events, countsByClient }: Repeats, client: string, fields: Fields): void {
     const key = JSON.stringify(fields)
-    const known = repeats.get(key)
+    const known = events.get(key)
+    const ofClient = countsByClient.get(client) ?? 0
     if (known !== undefined) known.count++
-    else if (repeats.size >= distinctMax) this.lose(1)
+    else if (events.size >= (ofClient < distinctPerClient ? 2 : 1) * distinctMax) this.lose(1)
     else {
-      repeats.set(key, { fields, count: 0 })
+      events.set(key, { fields, count: 0 })
+      countsByClient.set(client, ofClient + 1)
       this.#options.writeOther(this.#line(fields))
     }
   }

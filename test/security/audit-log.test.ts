@@ -71,6 +71,21 @@ t.test('a flood of failed logins displaces nothing else, and its losses are coun
   t.equal(seen.lost, 7)
 })
 
+t.test('a client that floods the log cannot hide the events of others', async t => {
+  const { audit, lines } = inMemory()
+  const failed = { mechanism: 'PLAIN', failure: 'no such user' }
+  for (let i = 0; i < distinctMax + 7; i++) {
+    audit.denial(alice, { ...denial, resource: `Topic:${i}` })
+    audit.login({ ...alice, principal: `User:${i}` }, failed)
+  }
+  t.equal(lines().length, 2 * distinctMax)
+  audit.denial({ ...alice, principal: 'User:bob' }, denial)
+  audit.login({ ...alice, host: '10.0.0.2' }, failed)
+  t.match(lines(), [{ event: 'access', principal: 'User:bob' }, { event: 'login', host: '10.0.0.2' }])
+  for (let i = 0; i < 2 * distinctMax; i++) audit.denial({ ...alice, principal: `User:${i}` }, denial)
+  t.equal(lines().length, distinctMax - 1, 'many clients are bounded too')
+})
+
 t.test("a client's text stays one short line without control characters", async t => {
   const { audit, seen } = inMemory()
   const principal = `User:\n{"event":"change"}\u009b\u2028${'\0'.repeat(30_000)}`
