@@ -6,7 +6,7 @@ import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
 import { check } from '../../client/errors/broker-error.ts'
 import type { Cluster, PartitionInfo } from '../../client/cluster/cluster.ts'
-import { fetchBatches, produceBatch } from '../../client/cluster/wire.ts'
+import { fetchPartition, produceBatch } from '../../client/cluster/wire.ts'
 import { Codec } from '../../record/compression.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, recordCountOf } from '../../record/record-batch.ts'
 import { readRecords } from '../../record/records.ts'
@@ -69,9 +69,8 @@ async function receive (
 ): Promise<void> {
   const connection = await cluster.openTo(leader)
   for (let offset = 0; !counts.isStopped;) {
-    const { errorCode, partitions: [response] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
-    check(errorCode || response!.errorCode)
-    const { records } = response!
+    const { errorCode, records } = await fetchPartition(connection, topic, { partition, offset }, limits)
+    check(errorCode)
     const nowMs = systemClock.monotonicMs()
     for (
       let at = 0;

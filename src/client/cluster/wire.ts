@@ -6,7 +6,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { produce } from '../../protocol/apis/produce.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
-import { BrokerError } from '../errors/broker-error.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import type { TopicIds } from './topic-ids.ts'
@@ -78,6 +78,22 @@ export interface FetchLimits {
 }
 
 const none = new Uint8Array(0)
+
+/**
+ * Fetches from one partition, without a fetch session.
+ * @throws BrokerError  also THROTTLING_QUOTA_EXCEEDED, for the empty response to a client that is over its quota
+ */
+export async function fetchPartition (
+  connection: Connection,
+  topic: string,
+  position: FetchPosition,
+  limits: FetchLimits
+): Promise<FetchedPartition> {
+  const { errorCode, partitions: [fetched] } = await fetchBatches(connection, topic, [position], limits)
+  check(errorCode)
+  if (fetched !== undefined) return fetched
+  throw new BrokerError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, 'the client has exceeded its consumer_byte_rate')
+}
 
 /** Fetches from partitions of one topic, without a fetch session. */
 export async function fetchBatches (

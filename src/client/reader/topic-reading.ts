@@ -13,7 +13,7 @@ import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { fetchTimeoutMs, offsetGone } from './partition-fetcher.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-import { fetchBatches } from '../cluster/wire.ts'
+import { fetchPartition } from '../cluster/wire.ts'
 
 export interface TopicReadingOptions {
   readonly topic: string
@@ -151,16 +151,10 @@ export class TopicReading {
     this.#admission.enter(0)
     try {
       const bytes = await this.#router.requestLeader(topic, partition, true, async connection => {
-        const { errorCode, partitions: [response] } = await fetchBatches(
-          connection,
-          topic,
-          [{ partition, offset }],
-          limits
-        )
-        check(errorCode)
-        if (response!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
-        check(response!.errorCode, null, { topic: ['Read', topic] })
-        return response!.records
+        const { errorCode, records } = await fetchPartition(connection, topic, { partition, offset }, limits)
+        if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
+        check(errorCode, null, { topic: ['Read', topic] })
+        return records
       })
       const messages = Array.from(
         messagesIn({ partition, offset, end: Infinity, bytes }),

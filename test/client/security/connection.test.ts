@@ -155,6 +155,21 @@ t.test('a message that a throttle time delays beyond the timeout fails as not se
   t.equal(produces, 1)
 })
 
+t.test('a reader fetches again if a throttling broker responds without partitions', async t => {
+  let fetches = 0
+  const partitions = [{ index: 0, errorCode: 0, highWatermark: 0, records: new Uint8Array() }]
+  const address = await serveApis(t, api =>
+    leaderResponse(api, address, () => 7) ??
+      (api === 'listOffsets'
+        ? { topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: 0, offset: 0 }] }] }
+        : fetches++ === 0
+        ? { throttleTimeMs: 1, topics: [] }
+        : { topics: [{ name: 'orders', partitions }] }))
+  await using client = new RingMQ({ brokers: `127.0.0.1:${address.port}` })
+  t.same(await client.reader({ topic: 'orders' }).fetch({ partition: 0, offset: 0 }), { messages: [], nextOffset: 0 })
+  t.equal(fetches, 2)
+})
+
 t.test('mistakes in the options are rejected at once, and no secret is quoted', async t => {
   const secret = 'hunter2'
   const pem = (type: string): string => `-----BEGIN ${type}-----\n${secret}\n-----END ${type}-----`
