@@ -206,6 +206,8 @@ t.test('controller_mutation_rate rejects changes of topics while it is in debt',
   t.match(await create('adds', 'b'), exceeded)
   const old = await clientOf(t, 'app', 0, 'deletes')
   t.ok((await old.call(apis.deleteTopics, 4, { topicNames: ['a'], timeoutMs: 30_000 })).throttleTimeMs > 0)
+  const automatic = await clientOf(t, 'app', 0, 'looks up')
+  t.ok((await automatic.call(apis.metadata, 12, { topics: [{ name: 'c' }] })).throttleTimeMs > 0, 'also automatic ones')
 })
 
 async function isServed (client: RawClient): Promise<boolean> {

@@ -15,6 +15,7 @@ import { askController } from './ask-controller.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from './authorized-operations.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from './distinct.ts'
+import { chargeMutations } from './mutation-quota.ts'
 import { topicDefaults } from './topic-defaults.ts'
 
 type MetadataRequest = RequestOf<typeof metadata>
@@ -55,6 +56,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
     autoCreateMs * 2,
     () => describe(exchange, request, context),
     (reply: TopicsCreated) => {
+      chargeMutations(exchange, reply.results, ({ partitions }) => partitions)
       // The controller may have rejected some of the topics. The others are in the metadata by now.
       const rejected = new Map(
         reply.results.filter(result =>

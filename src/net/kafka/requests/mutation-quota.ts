@@ -4,9 +4,9 @@ import type { Exchange } from '../session.ts'
 
 const name = 'controller_mutation_rate'
 
-/** The first versions whose clients know THROTTLING_QUOTA_EXCEEDED. Older clients are only throttled. */
+/** The first versions whose clients know THROTTLING_QUOTA_EXCEEDED. Other requests are only throttled. */
 const strictSince: Readonly<Record<string, number>> = { createTopics: 6, createPartitions: 3, deleteTopics: 5 }
-const isStrict = ({ api, version }: Exchange): boolean => version >= strictSince[api.name]!
+const isStrict = ({ api, version }: Exchange): boolean => version >= (strictSince[api.name] ?? Infinity)
 
 /**
  * Rejects the request if earlier ones have left the quota in debt.
