@@ -54,6 +54,11 @@ export interface FirstReceiver extends Receiver {
 /** Handles the events of a connection. Without `handleFrame` and `handleHttp`, the connection needs a receiver. */
 export interface ConnectionOwner {
   /**
+   * Whether to read no further frame until {@link Connection.resume}. A frame that waited for a quota would hold memory
+   * that other clients need.
+   */
+  readonly isThrottled?: boolean
+  /**
    * Handles one request frame, `bytes[start..end)` without its length prefix. The bytes are valid until this returns.
    * @returns false if the owner cannot accept the frame now. The connection keeps the frame, stops reading, and offers
    *   the frame again after {@link Connection.resume}.
@@ -329,7 +334,7 @@ export class Connection implements CutterOwner {
 
   #canRead (): boolean {
     return !this.#cutter.waits && this.#receiver?.waits !== true && !this.#draining && !this.#ending &&
-      !this.#socket.destroyed
+      !this.#socket.destroyed && (this.#owner.isThrottled !== true || this.midFrame)
   }
 
   #stop (): boolean {

@@ -13,6 +13,7 @@ class Owner implements ConnectionOwner {
   readonly frames: Buffer[] = []
   readonly dirty = new Set<Connection>()
   rejections = 0
+  isThrottled = false
   closed: string | undefined | null = null
   onFrame: (connection: Connection) => void = () => {}
   onClosed: () => void = () => {}
@@ -319,4 +320,22 @@ testEachSocket('a client that takes no answers is not read from, until it does',
   await framesOf(owner, 2)
   t.equal(owner.frames.length, 2)
   close()
+})
+
+testEachSocket('a throttled connection completes its frame, and takes no memory for the next', async (t, kind) => {
+  const { owner, pool, client, connections, close } = await setUp(kind)
+  t.teardown(close)
+  owner.isThrottled = true
+  client.write(Buffer.concat([frame(300_000, 1), frame(300_000, 2)]))
+  await framesOf(owner, 1)
+  // Another connection's frames pass meanwhile, so the second frame has had the time to arrive.
+  const other = await setUp(kind)
+  t.teardown(other.close)
+  other.client.write(Buffer.concat([frame(300_000, 1), frame(300_000, 2)]))
+  await framesOf(other.owner, 2)
+  t.same([owner.frames.length, pool.lentBytes], [1, 0])
+  owner.isThrottled = false
+  connections[0]!.resume()
+  await framesOf(owner, 2)
+  t.ok(owner.frames[1]!.equals(Buffer.alloc(300_000, 2)))
 })

@@ -41,6 +41,8 @@ export class Throttle {
   /** The monotonic time at which the throttle ends, or 0 if there is none. */
   #untilMs = 0
   #cancelTimer: (() => void) | undefined
+  /** The exhausted quota that the connection waits for. */
+  #hold: { readonly name: QuotaName, readonly sinceMs: number } | undefined
 
   constructor (host: ThrottleHost, addressKey: string, resume: () => void) {
     this.#host = host
@@ -116,9 +118,18 @@ export class Throttle {
    * @returns whether it has
    */
   holdIfExhausted (name: QuotaName): boolean {
-    if (this.spend(name, 0) <= throttleMsMax) return false
+    if (this.spend(name, 0) <= throttleMsMax) {
+      this.#hold = undefined
+      return false
+    }
+    if (this.#hold?.name !== name) this.#hold = { name, sinceMs: this.#host.nowMs() }
     this.#throttle(name, recheckMs)
     return true
+  }
+
+  /** The time for which {@link holdIfExhausted} has held the connection without a break. */
+  get heldMs (): number {
+    return this.#hold === undefined ? 0 : this.#host.nowMs() - this.#hold.sinceMs
   }
 
   /** Returns the start time for {@link endWork}, or 0 if the client's work is not limited. */

@@ -124,6 +124,11 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
   }
 
+  /** If this is true, the connection is resumed when the throttle ends. */
+  get isThrottled (): boolean {
+    return this.throttle?.admits() === false
+  }
+
   handleDirty (): void {
     if (this.#dirty) return
     this.#dirty = true
@@ -132,7 +137,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
   admits (): boolean {
-    if (this.throttle?.admits() === false) return false
+    if (this.isThrottled) return false
     if (this.#exchanges.count < exchangesMax && !this.#largeResponse) return true
     this.#stalled = true
     return false
@@ -253,6 +258,8 @@ export class Exchange {
   work: Work | undefined
   /** Whether the request, or an entry of it, was denied. */
   isDenied = false
+  /** The size of the denied parts of the request, in array elements. */
+  deniedElements = 0
   /** Whether the request is completed even if the client disconnects, because the audit log needs its outcome. */
   outlivesClient = false
   #amend: ((response: unknown) => unknown) | undefined

@@ -1,13 +1,13 @@
 /** Charges Kafka requests and responses to the client's quotas, and tells the client how long it is throttled. */
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/api.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { Throttle } from '../gateway/throttle.ts'
+import { type Throttle, throttleMsMax } from '../gateway/throttle.ts'
 
 type FetchResponse = ResponseOf<typeof apis.fetch>
 
 /** The part of an exchange that throttling uses. */
 interface Throttled {
-  readonly session: { readonly throttle: Throttle | undefined }
+  readonly session: { readonly throttle: Throttle | undefined, end(reason: string): void }
   readonly api: AnyApi
   response: unknown
   respond(response: unknown): void
@@ -37,7 +37,12 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
 ): boolean {
   const throttle = exchange.session.throttle!
   const isProducing = producing.has(exchange.api)
-  if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) return false
+  if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) {
+    // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
+    // request that holds memory, and that is later stored and charged although nobody waits for it.
+    if (throttle.heldMs >= throttleMsMax) exchange.session.end('the client is far over its producer_byte_rate')
+    return false
+  }
   if (exchange.api === apis.fetch && throttle.holdIfExhausted('consumer_byte_rate')) {
     exchange.respond({ sessionId: 0, topics: [] } satisfies FetchResponse)
     return true
