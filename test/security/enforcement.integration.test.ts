@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { type Acl, clusterResource, Operation, ResourceType } from '../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { BrokerOptions } from '../../src/index.ts'
+import { deniedElementsMax } from '../../src/net/kafka/rights/denials.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openClient, temporaryFolder } from '../broker/kit.ts'
@@ -184,6 +185,44 @@ t.test('random requests reveal nothing of a hidden topic, and do not disturb oth
   }
   t.same(revealing, [])
   t.equal((await offsetAt(admin, 'secret', -2)).errorCode, NONE)
+})
+
+t.test('a request with too many denied elements closes its connection, and one at the limit does not', async t => {
+  const client = await userWith(t, 'flooder', [allowing('flooder', Describe, 'group', ResourceType.Group)])
+  const indexes = (length: number): number[] => Array.from({ length }, (_, index) => index)
+  const names = (count: number) => indexes(count).map(index => ({ name: `t${index}` }))
+  const { topics } = await client.call(apis.metadata, 12, { topics: names(deniedElementsMax) })
+  t.equal(topics.filter(({ errorCode }) => errorCode === denied).length, deniedElementsMax)
+  const secret = { name: 'secret', partitionIndexes: indexes(deniedElementsMax) }
+  const floods: Record<string, (client: RawClient) => Promise<unknown>> = {
+    names: async client => await client.call(apis.metadata, 12, { topics: names(deniedElementsMax + 1) }),
+    partitions: async client => await client.call(apis.offsetFetch, 7, { groupId: 'group', topics: [secret] }),
+    'a whole request': async client => await client.call(apis.listPartitionReassignments, 0, { topics: [secret] })
+  }
+  for (const [name, flood] of Object.entries(floods)) {
+    await t.rejects(flood(await userWith(t, 'flooder', [])), /closed/, name)
+  }
+})
+
+t.test('a request waits until the large denial before it has been sent', async t => {
+  await createTopic(admin, 'queued')
+  const client = await userWith(t, 'queuer', [allowing('queuer', Read, 'queued'), allowing('queuer', Write, 'queued')])
+  const waiting = fetchFrom(client, [{ topic: 'queued' }], forever)
+  const topics = Array.from({ length: 1000 }, (_, index) => ({ name: `queue-${index}` }))
+  const denial = client.call(apis.metadata, 12, { topics })
+  const second = append(client, 'queued', 0, batchOf(['second']))
+  await audited('User:queuer', 'Topic:queue-0')
+  await append(admin, 'queued', 0, batchOf(['first']))
+  await Promise.all([waiting, denial])
+  t.equal((await second).baseOffset, 1)
+})
+
+t.test('a request that repeats a change gets one line in the audit log', async t => {
+  await createTopic(admin, 'trimmed')
+  const client = await userWith(t, 'trimmer', [allowing('trimmer', Operation.Delete, 'trimmed')])
+  const topics = [0, 1, 2].map(offset => ({ name: 'trimmed', partitions: [{ index: 0, offset }] }))
+  await client.call(apis.deleteRecords, 2, { topics, timeoutMs: 30_000 })
+  t.match(await audited('User:trimmer', 'deleteRecords'), '0 below 0; 0 below 1; 0 below 2')
 })
 
 t.test('a super user needs no ACL', async t => {

@@ -3,6 +3,7 @@ import { resourceText } from '../../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
+import { mergedBy } from '../requests/distinct.ts'
 import type { Resource } from './needs.ts'
 import type { Request, Response, Rule } from './rule.ts'
 
@@ -30,7 +31,7 @@ export function audited<Name extends ApiName> (
 ): Rule<Name> {
   return next => (exchange, request, context) => {
     const isTrial = (request as { validateOnly?: boolean }).validateOnly === true
-    const changes = isTrial ? [] : changesOf(request, context)
+    const changes = isTrial ? [] : oneForEachName(changesOf(request, context))
     if (changes.length > 0) {
       // Otherwise a client could keep a change out of the audit log by disconnecting before the response.
       exchange.outlivesClient = true
@@ -47,6 +48,14 @@ export function audited<Name extends ApiName> (
     }
     return next(exchange, request, context)
   }
+}
+
+/** Otherwise one request that repeats a resource could fill the buffer for changes, and rotate old files away. */
+function oneForEachName (changes: readonly Change[]): readonly Change[] {
+  return mergedBy(changes, ({ name }) => name, same => ({
+    ...same[0]!,
+    detail: same[0]!.detail && same.map(({ detail }) => detail).join('; ')
+  }))
 }
 
 function errorOf ({ errorCode, partitions }: Outcome): number {

@@ -13,6 +13,7 @@ import type { ApiName, Apis } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Handler } from '../routes.ts'
 import type { Exchange } from '../session.ts'
+import { countDenial } from './denials.ts'
 import { type Condition, type Denial, type Need, rightsOf } from './needs.ts'
 
 export type Request<Name extends ApiName> = RequestOf<Apis[Name]>
@@ -37,7 +38,7 @@ export function whole<Name extends ApiName> (
   return next => (exchange, request, context) => {
     const denial = need(exchange, request, context)
     if (denial === undefined) return next(exchange, request, context)
-    context.countError(denial.errorCode)
+    countDenial(exchange, request, denial, context)
     exchange.deny(responseOf(denial, request, exchange))
     return true
   }
@@ -121,7 +122,7 @@ export function sift<Entry> (
   for (let i = 0; i < entries.length; i++) {
     const denial = need(exchange, entries[i]!, context)
     if (denial === undefined) continue
-    context.countError(denial.errorCode)
+    countDenial(exchange, entries[i], denial, context)
     denials ??= new Map()
     denials.set(i, denial)
   }

@@ -9,6 +9,7 @@ import { type Guard, type Handler, routes } from '../routes.ts'
 import { securityRoutes } from '../security-routes.ts'
 import { clusterRules } from './cluster-rules.ts'
 import { configRules } from './config-rules.ts'
+import { pausingAfterDenials } from './denials.ts'
 import { groupRules } from './group-rules.ts'
 import { jobRules } from './job-rules.ts'
 import { recordRules } from './record-rules.ts'
@@ -34,7 +35,7 @@ export const guard: Guard = {
   routes: Object.fromEntries(
     Object.entries({ ...routes, ...securityRoutes }).map(([name, handler]) => [
       name,
-      (rules[name as GuardedApi] as Rule<any>)(handler as Handler<any>)
+      pausingAfterDenials((rules[name as GuardedApi] as Rule<any>)(handler as Handler<any>))
     ])
   ),
   reviewSessions
