@@ -14,7 +14,7 @@ import { FindingTable } from './audit-findings.ts'
 export const mergeMs = 10_000
 /** The most distinct events of one type in a period. */
 export const distinctMax = 1000
-/** Beyond that limit, a client still gets this many, up to twice the limit, so that a flood cannot hide other clients. */
+/** Each client gets this many until twice that limit is reached, so that one client's flood cannot hide the others. */
 const distinctPerClient = 10
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512

@@ -39,7 +39,7 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   const isProducing = producing.has(exchange.api)
   if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) {
     // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
-    // request that holds memory, and that is later stored and charged although nobody waits for it.
+    // request that holds memory, and that is later stored and charged after the client has given up.
     if (throttle.heldMs >= throttleMsMax) exchange.session.end('the client is far over its producer_byte_rate')
     return false
   }

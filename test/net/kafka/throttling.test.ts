@@ -1,4 +1,4 @@
-/** What happens to a produce request that a deep debt holds back, on a clock that the test moves. */
+/** The time limit for a produce request that a deep debt holds back, on a clock that the test moves. */
 import t from 'tap'
 import { Throttle, throttleMsMax } from '../../../src/net/gateway/throttle.ts'
 import { handleWithQuotas } from '../../../src/net/kafka/throttling.ts'
