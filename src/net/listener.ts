@@ -25,12 +25,17 @@ export class Listener {
   /** Listens. @throws the system's error, EADDRINUSE among them */
   static async listen (options: ListenOptions): Promise<Listener> {
     const server = net.createServer({ pauseOnConnect: true, noDelay: true }, socket => {
+      const { remoteAddress: host, remotePort: port = 0 } = socket
+      // A connection that was reset has no address. Its bytes are still readable, and would escape a host's ACLs.
+      if (host === undefined) {
+        socket.destroy()
+        return
+      }
       const holder = socket as unknown as { _handle: unknown }
       const handle = holder._handle
-      const remote = formatAddress({ host: socket.remoteAddress ?? '?', port: socket.remotePort ?? 0 })
       // The handle moves to a Connection; this wrapper must not close it.
       holder._handle = null
-      options.accept(handle, remote)
+      options.accept(handle, formatAddress({ host, port }))
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import net from 'node:net'
 import { once } from 'node:events'
 import t from 'tap'
@@ -33,6 +34,26 @@ t.test('a connection that cannot be accepted is reported, and the next one is ta
   await once(client, 'close')
   t.equal(remotes.length, 1)
   listener.close()
+})
+
+t.test('a connection that was reset before the accept is not passed on without an address', async t => {
+  const remotes: string[] = []
+  const listener = await Listener.listen({
+    host: '127.0.0.1',
+    port: 0,
+    reusePort: false,
+    accept: (handle, remote) => {
+      remotes.push(remote)
+      new net.Socket({ handle } as net.SocketConstructorOpts).destroy()
+    },
+    onError: () => {}
+  })
+  t.teardown(() => listener.close())
+  // This thread accepts nothing while it waits for the process.
+  const script = `const s = net.connect(${listener.port}, '127.0.0.1'); s.write('put', () => s.resetAndDestroy())`
+  execFileSync(process.execPath, ['-e', script])
+  await once(net.connect(listener.port, '127.0.0.1'), 'close')
+  t.same([...new Set(remotes.map(remote => remote.split(':')[0]))], ['127.0.0.1'])
 })
 
 t.test('a port is reserved without letting anybody in, and only if nobody listens on it', async t => {
