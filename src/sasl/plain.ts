@@ -2,6 +2,9 @@
 import { SaslError } from './mechanisms.ts'
 import { bytesOf, textOf } from './message-text.ts'
 
+/** The audit log keeps the name of a failed login in memory for a while. No valid name is nearly as long. */
+const userLengthMax = 1024
+
 export interface PlainCredentials {
   readonly user: string
   readonly password: string
@@ -15,6 +18,7 @@ export function writePlain ({ user, password }: PlainCredentials): Uint8Array {
 export function readPlain (message: Uint8Array): PlainCredentials {
   const [actsAs, user = '', password = '', ...rest] = textOf(message).split('\0', 4)
   if (user === '' || password === '' || rest.length > 0) throw new SaslError('the PLAIN message is malformed')
+  if (user.length > userLengthMax) throw new SaslError('the user name is too long')
   if (actsAs !== '' && actsAs !== user) throw new SaslError('a user cannot act as another')
   return { user, password }
 }

@@ -13,6 +13,7 @@ t.test('PLAIN', async t => {
   for (const wrong of ['Ursel\0Kurt\0xipj3plmq', '', '\0tim', '\0tim\0', '\0\0secret', '\0tim\0secret\0']) {
     t.throws(() => readPlain(bytesOf(wrong)), SaslError)
   }
+  t.throws(() => readPlain(writePlain({ ...tim, user: 'x'.repeat(1025) })), /too long/)
 })
 
 t.test('OAUTHBEARER', async t => {
