@@ -4,13 +4,27 @@
  */
 import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
 
-/** A login's messages usually arrive within one read and need none of this. */
 const strangerBytesMax = 4 * 1024 * 1024
 const strangerIdleBytesMax = 64 * 1024
+/** Enough for a usual token, which clients in Go split over several TLS records. */
+const ownBytes = 8 * 1024
+
+/**
+ * The memory of connections that have not logged in. A few of them can exhaust it, so ordinary login messages do not
+ * depend on it. Their memory is bounded by the number of such connections.
+ */
+class StrangerPool extends FramePool {
+  override acquire (bytes: number): Uint8Array | undefined {
+    return bytes <= ownBytes ? new Uint8Array(ownBytes) : super.acquire(bytes)
+  }
+
+  override release (buffer: Uint8Array): void {
+    if (buffer.length > ownBytes) super.release(buffer)
+  }
+}
 
 export class RequestMemory {
-  /** For connections that have not logged in. */
-  readonly strangers = new FramePool(strangerBytesMax, strangerIdleBytesMax)
+  readonly strangers: FramePool = new StrangerPool(strangerBytesMax, strangerIdleBytesMax)
   readonly whole: FramePool
   readonly #shareBytes: number
   readonly #shares = new Map<string, { readonly pool: FramePool, connections: number }>()
