@@ -4,7 +4,8 @@
  *
  * Handshakes get their turns round-robin by address, and a quarter of the thread's time. After its turn a handshake
  * goes on reading, and its peer decides when the remaining work is due. So only a few may read at once: if others
- * wait, the one that has read longest is suspended, and queues for another turn.
+ * wait, the one that has read longest is suspended, and queues for another turn. That queue is separate and gets every
+ * second turn. Behind a crowd of new connections, a distant client would be evicted before it could finish.
  */
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import { ByAddress } from '../by-address.ts'
@@ -30,10 +31,11 @@ export interface Handshake {
 
 export class HandshakeQueue {
   readonly #scheduler: Scheduler
-  readonly #waiting = new ByAddress<Handshake>()
+  readonly #new = new ByAddress<Handshake>()
+  readonly #suspended = new ByAddress<Handshake>()
   /** The time of each reading handshake's last turn, oldest first. */
   readonly #reading = new Map<Handshake, number>()
-  readonly #begun = new WeakSet<Handshake>()
+  #wasFirstTurn = false
   #restUntil = -Infinity
   #isServing = false
 
@@ -41,9 +43,9 @@ export class HandshakeQueue {
     this.#scheduler = scheduler
   }
 
-  /** Queues a handshake that is not reading. Its turn comes after this call has returned. */
+  /** Queues a handshake that has not begun. Its turn comes after this call has returned. */
   add (handshake: Handshake): void {
-    this.#waiting.add(handshake.host, handshake)
+    this.#new.add(handshake.host, handshake)
     if (this.#isServing) return
     this.#isServing = true
     this.#scheduler.afterTurn(this.#serve)
@@ -52,14 +54,15 @@ export class HandshakeQueue {
   /** Forgets a handshake that has ended. */
   remove (handshake: Handshake): void {
     this.#reading.delete(handshake)
-    this.#waiting.delete(handshake.host, handshake)
+    this.#new.delete(handshake.host, handshake)
+    this.#suspended.delete(handshake.host, handshake)
   }
 
   readonly #serve = (): void => this.#giveTurn(this.#scheduler.clock.monotonicMs() + burstMs)
 
   /** Gives turns until a rest is due. At `yieldAt` the event loop runs in any case, however slow the turns were. */
   #giveTurn (yieldAt: number): void {
-    this.#isServing = this.#waiting.count > 0
+    this.#isServing = this.#new.count + this.#suspended.count > 0
     if (!this.#isServing) return
     const { clock } = this.#scheduler
     const now = clock.monotonicMs()
@@ -70,15 +73,15 @@ export class HandshakeQueue {
       return
     }
     if (now >= yieldAt) return this.#scheduler.afterTurn(this.#serve)
-    const next = this.#waiting.takeNext()!
+    const isFirst = this.#new.count > 0 && (this.#suspended.count === 0 || !this.#wasFirstTurn)
+    this.#wasFirstTurn = isFirst
+    const next = (isFirst ? this.#new : this.#suspended).takeNext()!
     if (longest !== undefined) {
       this.#reading.delete(longest)
       longest.pause()
-      this.add(longest)
+      this.#suspended.add(longest.host, longest)
     }
     this.#reading.set(next, now)
-    const isFirst = !this.#begun.has(next)
-    this.#begun.add(next)
     if (isFirst) next.begin()
     else next.resume()
     process.nextTick(() => {

@@ -100,3 +100,13 @@ t.test('stalled handshakes neither all read at once nor keep others out, and eac
   await run(4020)
   t.equal(begun.at(-1), 'new')
 })
+
+t.test('a suspended handshake does not wait behind a crowd of new ones', async t => {
+  for (const hostOf of [() => 'one', String]) {
+    const { add, run, begun, seen } = setUp()
+    const [first] = Array.from({ length: 1000 }, (_, index) => add(hostOf(index), { stalls: true }))
+    await run(400)
+    t.ok(seen.resumed.has(first!))
+    t.ok(begun.length >= 50, 'new ones keep their rate')
+  }
+})
