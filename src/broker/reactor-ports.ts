@@ -99,8 +99,7 @@ export function nodePorts (
         logger: log.logger,
         descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
       }
-      // Links get the descriptors that clients must leave free.
-      secureLinks(transport, config, { ...parts, descriptorShortage: undefined, audit })
+      secureLinks(transport, config, { ...parts, audit })
       return openClientTls(parts)
     },
     http: pages => new HttpServer(pages),

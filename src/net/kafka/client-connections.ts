@@ -91,9 +91,12 @@ export class ClientConnections {
     now: number,
     thread: ThreadAddresses | undefined
   ): void {
-    const shortage = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
-    const isFull = shortage !== undefined && this.#parts.logins?.makeRoom() !== true
-    const admitted = isFull ? shortage : this.#parts.gateway.quotas?.open(remote, () => session.connection.resume())
+    let shortage = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
+    // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
+    if (shortage !== undefined && this.#parts.logins?.makeRoom() === true) {
+      shortage = rejectionOf(handle, 0, this.#options)
+    }
+    const admitted = shortage ?? this.#parts.gateway.quotas?.open(remote, () => session.connection.resume())
     const rejection = typeof admitted === 'string' ? admitted : undefined
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
     session.connection.lastActiveMs = session.openedAt = now

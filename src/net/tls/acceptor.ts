@@ -21,8 +21,8 @@ import { TlsSocket } from '../tls-socket.ts'
 import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
 
 export const acceptorLimits = { connectionsMax: 1024, openMsMax: 10_000 }
-/** The limit while file descriptors are scarce. It still lets health probes in. */
-const scarceConnectionsMax = 16
+/** The limit for connections with a reserved file descriptor. It still lets health probes and other brokers in. */
+const reservedConnectionsMax = 16
 
 /** The record type with which a handshake begins. No request of a plaintext protocol here begins with this byte. */
 const handshakeRecord = 0x16
@@ -53,18 +53,23 @@ export interface AcceptorParts {
 export type Accept = (handle: PreparedHandle, remote: string) => void
 
 export class Acceptor {
-  readonly queue: HandshakeQueue
+  readonly #queue: HandshakeQueue
   readonly #parts: AcceptorParts
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
-  readonly #arrivals = new Set<Arrival>()
-  /** The same connections. The one that has gone longest without progress counts as the oldest. */
-  readonly #byAddress = new ByAddress<Arrival>()
+  /**
+   * The connections with an ordinary descriptor and those with a reserved one, since closing one of the first kind
+   * frees no reserved descriptor. The connection that has gone longest without progress counts as the oldest.
+   */
+  readonly #ordinary = new ByAddress<Arrival>()
+  readonly #reserved = new ByAddress<Arrival>()
+  /** The group of each connection. */
+  readonly #arrivals = new Map<Arrival, ByAddress<Arrival>>()
 
   constructor (parts: AcceptorParts, limits = acceptorLimits) {
     this.#parts = parts
     this.#limits = limits
-    this.queue = new HandshakeQueue(parts.scheduler)
+    this.#queue = new HandshakeQueue(parts.scheduler)
     this.#warnings = new RateLimitedLogger(parts.logger)
   }
 
@@ -78,8 +83,9 @@ export class Acceptor {
     const { connectionsMax, openMsMax } = this.#limits
     const { fd } = handle as { readonly fd?: number }
     const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
-    if (this.count >= (shortage === undefined ? connectionsMax : scarceConnectionsMax)) {
-      this.#byAddress.takeCrowded()!.giveUp(
+    const group = shortage === undefined ? this.#ordinary : this.#reserved
+    if (group.count >= (shortage === undefined ? connectionsMax : reservedConnectionsMax)) {
+      group.takeCrowded()!.giveUp(
         shortage ?? `${connectionsMax} new connections wait on this thread, most from this address`
       )
     }
@@ -88,27 +94,39 @@ export class Acceptor {
       openMsMax,
       () => arrival.giveUp(`no TLS handshake was completed within ${openMsMax} ms`)
     )
-    this.#arrivals.add(arrival)
+    this.#arrivals.set(arrival, group)
     this.progressed(arrival)
   }
 
   /** Closes the connections that have not been handed on. */
   close (): void {
-    for (const arrival of this.#arrivals) arrival.close()
+    for (const arrival of this.#arrivals.keys()) arrival.close()
+  }
+
+  /**
+   * Queues a handshake for at most half of a connection's time. Otherwise every turn during an overload would go to a
+   * connection whose time is almost up, and none would finish.
+   * @returns a function to call when the wait ends
+   */
+  enqueue (arrival: Arrival): () => void {
+    this.#queue.add(arrival)
+    return this.#parts.scheduler.later(this.#limits.openMsMax / 2, () => arrival.close('too many TLS handshakes wait'))
   }
 
   /** Makes a connection the last to be evicted. Otherwise a crowd of clients would keep all of them from finishing. */
   progressed (arrival: Arrival): void {
-    this.#byAddress.delete(arrival.host, arrival)
-    this.#byAddress.add(arrival.host, arrival)
+    const group = this.#arrivals.get(arrival)!
+    group.delete(arrival.host, arrival)
+    group.add(arrival.host, arrival)
   }
 
   /** @returns false if the connection has left before */
   leave (arrival: Arrival): boolean {
+    this.#arrivals.get(arrival)?.delete(arrival.host, arrival)
     if (!this.#arrivals.delete(arrival)) return false
-    this.#byAddress.delete(arrival.host, arrival)
-    this.queue.remove(arrival)
+    this.#queue.remove(arrival)
     arrival.cancelTimer()
+    arrival.endWait?.()
     return true
   }
 
@@ -150,6 +168,7 @@ function watched (server: tls.Server): tls.Server {
 class Arrival implements Handshake {
   readonly host: string
   cancelTimer!: () => void
+  endWait: (() => void) | undefined
   readonly #acceptor: Acceptor
   readonly #accepted: Accepted
   readonly #socket: net.Socket
@@ -174,11 +193,12 @@ class Arrival implements Handshake {
       if (this.#first === handshakeRecord) return true
       // Node stops the handle's reading after this callback, so the next owner must not have started it by then.
       process.nextTick(() => this.#passPlaintext())
-    } else {
-      this.#hello = Buffer.concat([Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])
-      this.#acceptor.queue.add(this)
+      return false
     }
-    return false
+    this.#hello = Buffer.concat([this.#hello ?? Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])
+    this.endWait ??= this.#acceptor.enqueue(this)
+    // Only a socket that reads notices that its client has given up, which saves the handshake.
+    return this.#hello.length < helloBytes.length
   }
 
   /** @param rejection  replaces the port's reason, if it rejects the connection */
@@ -214,6 +234,7 @@ class Arrival implements Handshake {
 
   begin (): void {
     if (this.#socket.destroyed) return
+    this.endWait!()
     this.#acceptor.progressed(this)
     arrivals.set(this.#socket, this)
     this.#socket.unshift(this.#hello)

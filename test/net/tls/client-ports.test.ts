@@ -216,6 +216,19 @@ t.test('a connection that does not finish is closed, and a silent one may be a p
   }
 })
 
+t.test('a queued handshake gets no turn once its client has left, or half of its time is over', async t => {
+  const { secure, plain, acceptor, scheduler, timers, lines } = await setUp(t)
+  scheduler.afterTurn = () => {} // no turn comes
+  const waits = () => [...timers].filter(({ delayMs }) => delayMs === acceptorLimits.openMsMax / 2)
+  const leaving = plain().end(Buffer.of(0x16, 3, 1))
+  await until(() => leaving.closed && acceptor.count === 0)
+  const patient = secure()
+  await until(() => waits().length === 1)
+  waits()[0]!.fire()
+  await until(() => patient.closed)
+  t.same([lines, timers.size], [['connection closed: too many TLS handshakes wait'], 0])
+})
+
 t.test('a flood evicts its own connections', { skip: process.platform !== 'linux' && 'needs 127.0.0.2' }, async t => {
   const { plain, secure, acceptor } = await setUp(t, { connectionsMax: readingMax + 8 })
   const early = plain()
