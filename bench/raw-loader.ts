@@ -17,6 +17,7 @@ import { type JobLoad, runJobs } from './loads/jobs.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from './loads/kafka-append.ts'
 import { KafkaCommit } from './loads/kafka-commit.ts'
 import { kafkaLatency, type LatencyLoad, redisLatency } from './loads/latency.ts'
+import type { Login } from './loads/login.ts'
 import { runTransactions } from './loads/kafka-transactions.ts'
 import { transactionLatency } from './loads/transaction-latency.ts'
 import { NatsAppend, natsRequest } from './loads/nats-append.ts'
@@ -37,6 +38,8 @@ interface Target {
 
 export interface AppendOptions extends Target {
   readonly load: 'produce' | 'redis-append' | 'nats-append' | 'iggy-append'
+  /** For `produce` only. */
+  readonly login?: Login | undefined
   readonly connections: number
   readonly inFlight: number
   readonly partitions?: number
@@ -90,6 +93,7 @@ export interface TransactionLatencyOptions extends Target {
 
 export interface FetchOptions extends Target {
   readonly load: 'fetch'
+  readonly login?: Login | undefined
   readonly partitions: number
   readonly connections: number
   readonly maxBytes: number
@@ -155,7 +159,7 @@ function randomValue (bytes: number): Buffer {
 
 async function produce (options: AppendOptions): Promise<LoadOutcome> {
   const { partitions = 1, recordsPerBatch = 1, connections, inFlight, topic } = options
-  const client = await Client.connect(options.port)
+  const client = await Client.connect(options.port, options.login)
   await client.createTopic(topic, partitions, options.topicSettings)
   const ledger = new OffsetLedger(
     await client.offsets(topic, partitions, -1),
@@ -329,7 +333,7 @@ async function latencyOfTransactions (options: TransactionLatencyOptions): Promi
 
 async function fetch (options: FetchOptions): Promise<LoadOutcome> {
   const { partitions, topic } = options
-  const client = await Client.connect(options.port)
+  const client = await Client.connect(options.port, options.login)
   await client.createTopic(topic, partitions, options.topicSettings)
   const held = (await client.offsets(topic, partitions, -1)).reduce((sum, offset) => sum + offset, 0)
   if (held === 0) {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { freePort, freePorts } from '../test/ports.ts'
 import { peersRoot, projectRoot } from './harness.ts'
 import { Client } from './loads/client.ts'
+import type { Login } from './loads/login.ts'
 import { Server } from './process-stats.ts'
 import { startCommand } from './start-command.ts'
 
@@ -20,8 +21,8 @@ export interface Subject {
 }
 
 /** Whether a server on `port` answers ApiVersions and Metadata. */
-export async function answersKafka (port: number): Promise<boolean> {
-  const client = await Client.connect(port)
+export async function answersKafka (port: number, login?: Login): Promise<boolean> {
+  const client = await Client.connect(port, login)
   try {
     return await client.ready()
   } finally {
@@ -63,6 +64,8 @@ export interface RingmqOptions {
   /** Another checkout than this one. */
   readonly root?: string
   readonly flags?: readonly string[]
+  /** Needed to see that the broker is ready, if the flags turn security on. */
+  readonly login?: Login
 }
 
 /** Starts the broker as its users do. */
@@ -90,7 +93,7 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
     cwd: root,
     ...options.env === undefined ? {} : { env: options.env },
     logFile: `${dataDir}.log`
-  }, async () => await answersKafka(port))
+  }, async () => await answersKafka(port, options.login))
   return { name: 'ringmq', port, server, stop: async signal => await server.stop(signal) }
 }
 

@@ -18,11 +18,13 @@ export const apiKey = {
   heartbeat: 12,
   leaveGroup: 13,
   syncGroup: 14,
+  saslHandshake: 17,
   apiVersions: 18,
   createTopics: 19,
   deleteTopics: 20,
   initProducerId: 22,
   endTxn: 26,
+  saslAuthenticate: 36,
   incrementalAlterConfigs: 44
 } as const
 

@@ -3,8 +3,9 @@
  * All requests that a read's answers make room for leave in one write, so that the loader costs less than what it
  * loads.
  */
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { percentiles, type Percentiles } from '../harness.ts'
+import { connectTo, type Login } from './login.ts'
 import { type Observed, observe } from './observe.ts'
 
 /** How one connection speaks to its server. */
@@ -30,6 +31,7 @@ export interface AppendProtocol {
 
 export interface AppendLoad {
   readonly port: number
+  readonly login?: Login | undefined
   readonly connections: number
   readonly inFlight: number
   readonly warmupRequests: number
@@ -99,29 +101,21 @@ class Connection {
     this.#protocol = protocol
     this.#sentAt = new Float64Array(protocol.frameCount)
     let greeted = protocol.greeting === undefined
-    let resolveConnected: () => void
-    this.connected = new Promise(resolve => {
-      resolveConnected = resolve
-    })
-    this.#socket = connect({
-      port: protocol.port ?? load.port,
-      host: '127.0.0.1',
-      noDelay: true,
-      onread: {
-        buffer: shared,
-        callback: bytes => {
-          if (greeted) this.#received(bytes)
-          else {
-            greeted = true
-            resolveConnected()
-          }
-          return true
-        }
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    this.connected = promise
+    const callback = (bytes: number): boolean => {
+      if (greeted) this.#received(bytes)
+      else {
+        greeted = true
+        resolve()
       }
-    })
-    this.#socket.on('connect', () => greeted ? resolveConnected() : this.#socket.write(protocol.greeting!))
-    this.#socket.on('error', error => this.#phase?.fail(error))
-    this.#socket.on('close', () => this.#phase?.fail(new Error('the server closed a connection')))
+      return true
+    }
+    const greet = (): unknown => greeted ? resolve() : this.#socket.write(protocol.greeting!)
+    const fail = (error: Error): void => this.#phase === undefined ? reject(error) : this.#phase.fail(error)
+    this.#socket = connectTo(protocol.port ?? load.port, load.login, { buffer: shared, callback }, greet)
+    this.#socket.on('error', fail)
+    this.#socket.on('close', () => fail(new Error('the server closed a connection')))
   }
 
   start (phase: Phase, inFlight: number): void {

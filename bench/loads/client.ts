@@ -1,6 +1,5 @@
 /** One connection to a Kafka-protocol server for what comes before and after a load: one request at a time. */
-import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import {
   apiVersionsRequest,
   createTopicRequest,
@@ -12,6 +11,7 @@ import {
   Reader,
   topicSettingRequest
 } from '../wire.ts'
+import { connectTo, type Login } from './login.ts'
 
 export class Client {
   readonly #socket: Socket
@@ -19,26 +19,31 @@ export class Client {
   #resolve: ((reader: Reader) => void) | undefined
   #reject: ((error: Error) => void) | undefined
 
-  private constructor (socket: Socket) {
-    this.#socket = socket
-    socket.setNoDelay(true)
-    socket.on('data', (bytes: Buffer) => {
-      this.#received = Buffer.concat([this.#received, bytes])
-      if (this.#received.length < 4) return
-      const size = this.#received.readInt32BE(0) + 4
-      if (this.#received.length < size) return
-      const frame = this.#received.subarray(0, size)
-      this.#received = this.#received.subarray(size)
-      this.#resolve?.(new Reader(frame, 8))
-    })
-    socket.on('error', error => this.#reject?.(error))
-    socket.on('close', () => this.#reject?.(new Error('the server closed the connection')))
+  private constructor (port: number, login: Login | undefined, connected: () => void) {
+    const callback = (count: number, buffer: Uint8Array): boolean => {
+      this.#handleBytes(buffer.subarray(0, count))
+      return true
+    }
+    this.#socket = connectTo(port, login, { buffer: Buffer.alloc(64 * 1024), callback }, connected)
+    this.#socket.on('error', error => this.#reject?.(error))
+    this.#socket.on('close', () => this.#reject?.(new Error('the server closed the connection')))
   }
 
-  static async connect (port: number): Promise<Client> {
-    const socket = connect(port, '127.0.0.1')
-    await once(socket, 'connect')
-    return new Client(socket)
+  static async connect (port: number, login?: Login): Promise<Client> {
+    return await new Promise((resolve, reject) => {
+      const client: Client = new Client(port, login, () => resolve(client))
+      client.#reject = reject
+    })
+  }
+
+  #handleBytes (bytes: Uint8Array): void {
+    this.#received = Buffer.concat([this.#received, bytes])
+    if (this.#received.length < 4) return
+    const size = this.#received.readInt32BE(0) + 4
+    if (this.#received.length < size) return
+    const frame = this.#received.subarray(0, size)
+    this.#received = this.#received.subarray(size)
+    this.#resolve?.(new Reader(frame, 8))
   }
 
   /**

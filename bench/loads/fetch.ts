@@ -2,13 +2,15 @@
  * Reads partitions from start to end by plain fetch requests, checks that offsets follow each other and that every CRC
  * is right.
  */
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { type Cpu, cpuOfProcess, cpuSince, memoryOfProcess } from '../process-stats.ts'
 import { percentiles, type Percentiles } from '../harness.ts'
 import { batchField, crcFits, fetchRequest } from '../wire.ts'
+import { connectTo, type Login } from './login.ts'
 
 export interface FetchLoad {
   readonly port: number
+  readonly login?: Login | undefined
   /** Of the leaders, by partition. */
   readonly leaderPorts: readonly number[]
   readonly topic: string
@@ -65,27 +67,22 @@ export class Fetcher {
   #resolve: ((response: Buffer) => void) | undefined
   #reject: ((error: Error) => void) | undefined
 
-  private constructor (port: number, connected: () => void) {
-    this.#socket = connect({
-      port,
-      host: '127.0.0.1',
-      noDelay: true,
+  private constructor (port: number, login: Login | undefined, connected: () => void) {
+    this.#socket = connectTo(port, login, {
       // Answers are received right where they are looked at.
-      onread: {
-        buffer: () => this.#answer.subarray(this.#end),
-        callback: bytes => {
-          this.#received(bytes)
-          return true
-        }
+      buffer: () => this.#answer.subarray(this.#end),
+      callback: bytes => {
+        this.#received(bytes)
+        return true
       }
     }, connected)
     this.#socket.on('error', error => this.#reject?.(error))
     this.#socket.on('close', () => this.#reject?.(new Error('the server closed a connection')))
   }
 
-  static async connect (port: number): Promise<Fetcher> {
+  static async connect (port: number, login?: Login): Promise<Fetcher> {
     return await new Promise((resolve, reject) => {
-      const fetcher: Fetcher = new Fetcher(port, () => resolve(fetcher))
+      const fetcher: Fetcher = new Fetcher(port, login, () => resolve(fetcher))
       fetcher.#reject = reject
     })
   }
@@ -175,7 +172,7 @@ export async function runFetches (load: FetchLoad): Promise<FetchOutcome> {
   )
   const fetchers = await Promise.all(dealt.map(async partitions => {
     const [port, ...others] = new Set(partitions.map(partition => load.leaderPorts[partition]!))
-    return await Fetcher.connect(port === undefined || others.length > 0 ? load.port : port)
+    return await Fetcher.connect(port === undefined || others.length > 0 ? load.port : port, load.login)
   }))
   const latencies: number[] = []
   const pass = async (): Promise<number> => {

@@ -19,7 +19,8 @@ const benches: Record<string, number> = {
   'jobs-library': 2,
   sdk: 6,
   ordered: 7,
-  'slow-disk': 2
+  'slow-disk': 2,
+  security: 6
 }
 
 t.setTimeout(600_000)
