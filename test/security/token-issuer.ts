@@ -63,6 +63,16 @@ export class TokenIssuer {
     } satisfies BrokerOptions
   }
 
+  /** The same settings, for a broker in a process of its own. */
+  brokerVariables (): Record<string, string> {
+    return {
+      RINGMQ_SECURITY_OAUTH_ISSUER: this.issuer,
+      RINGMQ_SECURITY_OAUTH_AUDIENCE: this.audience,
+      RINGMQ_SECURITY_OAUTH_JWKS_URL: this.#url,
+      RINGMQ_SECURITY_OAUTH_CA_FILE: this.#caFile
+    }
+  }
+
   /**
    * Returns a token for `User:oauth:SUBJECT` that is valid for an hour.
    * @param claims  replace the usual ones; undefined removes one

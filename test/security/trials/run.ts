@@ -1,0 +1,45 @@
+/**
+ * The long trials of security, on broker processes that they start on loopback. They need Linux.
+ *
+ * `npm run test:security -- [--trial upgrade|fuzz|flood|secrets] [--inputs 2000000] [--seed S] [--connections 1000]
+ * [--seconds 60] [--short]`
+ */
+import { parseArgs } from 'node:util'
+import t, { type Test } from 'tap'
+import { firstSeed } from '../../seeds.ts'
+
+const { values } = parseArgs({
+  options: {
+    trial: { type: 'string', default: 'upgrade,fuzz,flood,secrets' },
+    inputs: { type: 'string', default: '2000000' },
+    seed: { type: 'string', default: String(firstSeed) },
+    connections: { type: 'string', default: '1000' },
+    seconds: { type: 'string', default: '60' },
+    short: { type: 'boolean', default: false }
+  }
+})
+
+function count (name: 'inputs' | 'seed' | 'connections' | 'seconds'): number {
+  if (!/^\d+$/.test(values[name])) throw new Error(`--${name} ${values[name]}: it must be a whole number`)
+  return Number(values[name])
+}
+
+const options = {
+  isShort: values.short,
+  inputs: count('inputs'),
+  seed: count('seed'),
+  connections: count('connections'),
+  seconds: count('seconds')
+}
+const trials: Readonly<Record<string, (t: Test) => Promise<void>>> = {
+  upgrade: async t => await (await import('./upgrade.ts')).upgrade(t, options),
+  fuzz: async t => await (await import('./fuzz.ts')).fuzz(t, options),
+  flood: async t => await (await import('./flood.ts')).flood(t, options),
+  secrets: async t => await (await import('./secrets.ts')).secrets(t, options)
+}
+const names = values.trial.split(',')
+if (!names.every(name => name in trials)) throw new Error(`--trial: there are ${Object.keys(trials).join(', ')}`)
+
+const timeout = 3_600_000
+t.setTimeout(names.length * timeout)
+for (const name of names) await t.test(name, { timeout }, trials[name]!)
