@@ -156,7 +156,7 @@ t.test('one broker with security on', async t => {
     await using queue = await new JobQueue({
       storage: new BrokerStorage({ brokers: [broker.address], ...folder.login('worker', password) })
     }).start()
-    const denied = t.rejects(queue.reserve('mail', { timeout: '10m' }), { message: /denied.*Read.*:tube:mail/ })
+    const denied = t.rejects(queue.reserve('mail', { timeout: '10m' }), { message: /denied.*Read on tube "mail"/ })
     const revoked = client.ask('reserve')
     await waitsFor(root, 'mail', 2)
     await setAcls(root, [])
