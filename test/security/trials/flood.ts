@@ -1,5 +1,6 @@
 /** Three brokers serve their clients while strangers hold connections to all ports, and keep starting handshakes. */
 import { once } from 'node:events'
+import { availableParallelism, loadavg } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import type { Test } from 'tap'
 import { sleep } from '../../cluster/cluster-client.ts'
@@ -44,15 +45,16 @@ export async function flood (t: Test, { isShort, connections, seconds }: FloodOp
       client.close()
       loginsMs.push(performance.now() - startMs)
     }
-    await shop.goesOn()
     const after = await readMetrics()
     const grown = (name: string): number => after(name) - before(name)
     t.comment(`${phase}: ${latenciesMs.length - first} messages, ${latenciesAsText(latenciesMs.slice(first))}`)
     t.comment(`${phase}: ${loginsMs.length} new logins, ${latenciesAsText(loginsMs)}`)
     const memory = cluster.memory.map(sample => Math.round(sample!.bytes / 2 ** 20)).join(', ')
     t.comment(`${phase}: ${grown('elections_total')} elections; the brokers have ${memory} MiB`)
+    t.comment(`${phase}: load average ${loadavg()[0]!.toFixed(1)} on ${availableParallelism()} cores`)
     t.equal(after('actor_restarts_total') + after('thread_restarts_total'), 0, `${phase}: nothing has crashed`)
-    return after('elections_total')
+    await shop.goesOn()
+    return (await readMetrics())('elections_total')
   }
   // The quiet phase shows what this machine does without strangers.
   const elections = isShort ? 0 : await watch('before the flood', seconds / 3)

@@ -62,7 +62,9 @@ export class Shop {
   async deploy (optionsOf: (user: User) => RingMQOptions): Promise<void> {
     const onError = (error: unknown): unknown => this.#errors.push(error)
     const queue = await new JobQueue({ storage: new BrokerStorage(optionsOf('mailer')) }).start()
-    const task = new Task<string>(queue, { topic: tube, handler: value => this.jobs.deliver(value), onError })
+    // A job takes a worker two requests and its sender one, so a single worker would fall ever further behind.
+    const handler = (value: string): void => this.jobs.deliver(value)
+    const task = new Task<string>(queue, { topic: tube, handler, concurrency: 8, onError })
     task.start()
     const consumers = [0, 1].map(() => new RingMQ(optionsOf('billing')))
     const consuming = consumers.map(async client =>
@@ -121,7 +123,8 @@ export class Shop {
 
   async #until (what: string, holds: () => boolean): Promise<void> {
     await until(holds, what).catch((error: Error) => {
-      throw new Error(`${error.message}; the clients' last errors: ${this.#errors.slice(-5).join('; ')}`)
+      const missing = `${this.messages.missing.length} messages and ${this.jobs.missing.length} jobs are undelivered`
+      throw new Error(`${error.message}; ${missing}; the clients' last errors: ${this.#errors.slice(-5).join('; ')}`)
     })
   }
 
