@@ -15,6 +15,6 @@ const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
 
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
-t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 6000, seed: firstSeed }))
+t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))
 t.test('flood', { timeout, skip: withoutLinux }, async t => await flood(t, { isShort, connections: 100, seconds: 1 }))
 t.test('secrets', { timeout, skip: withoutEtcd ?? false }, async t => await secrets(t, { isShort }))

@@ -18,7 +18,11 @@ export interface FloodOptions {
 
 export async function flood (t: Test, { isShort, connections, seconds }: FloodOptions): Promise<void> {
   const folder = await securityFolder(t)
-  const cluster = await prepareCluster(t, 3, { flags: [...securityFlags(folder), ...sizeFlags(isShort)] })
+  const cluster = await prepareCluster(t, isShort ? 1 : 3, {
+    flags: [...securityFlags(folder), ...sizeFlags(isShort)],
+    // A single broker opens its port for links only if it has a list of brokers.
+    each: () => isShort ? { knows: [0] } : {}
+  })
   const brokers = cluster.addresses
   const admin = { brokers, ...folder.login() }
   const readMetrics = async (): Promise<(name: string) => number> => {
@@ -27,7 +31,7 @@ export async function flood (t: Test, { isShort, connections, seconds }: FloodOp
   }
   await startAll(cluster)
   await untilSecured(cluster, folder)
-  await Shop.createTopic(admin)
+  await Shop.createTopic(admin, brokers.length)
   const shop = new Shop(t, isShort ? 400 : 10)
   await shop.deploy(() => admin)
   await shop.goesOn()

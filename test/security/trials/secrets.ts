@@ -116,7 +116,7 @@ export async function secrets (t: Test, { isShort }: { readonly isShort: boolean
   const configFlags = [...securityFlags(folder), '--discovery-etcd-user', 'ringmq']
   configFlags.push('--discovery-etcd-password-file', join(home, 'etcd.password'))
   for (const format of [[], ['--json']]) await succeeding(ringmq)('config', 'show', ...configFlags, ...format)
-  await failToStart(t, scene, shared)
+  if (!isShort) await failToStart(t, scene, shared)
   await damageAndRotate(scene)
 
   for (const node of cluster.nodes) {

@@ -53,9 +53,10 @@ export class Shop {
     t.teardown(async () => await this.#stop?.())
   }
 
-  static async createTopic (options: RingMQOptions): Promise<void> {
+  static async createTopic (options: RingMQOptions, replicas = 3): Promise<void> {
     await using client = new RingMQ(options)
-    await client.admin().createTopic({ name: topic, partitions, replicas: 3, config: { 'min.insync.replicas': '2' } })
+    const config = { 'min.insync.replicas': String(Math.min(replicas, 2)) }
+    await client.admin().createTopic({ name: topic, partitions, replicas, config })
   }
 
   /** Starts the programs, and then stops their predecessors, as a deployment does. */
