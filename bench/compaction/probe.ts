@@ -5,7 +5,6 @@ import { Client } from '../loads/client.ts'
 import { produceRequest, recordBatch } from '../wire.ts'
 import { append } from './keyed-topic.ts'
 
-const topic = 'other'
 const intervalMs = 10
 
 export class Probe {
@@ -18,9 +17,9 @@ export class Probe {
   }
 
   /** @param warmups  the number of writes that come first, without pauses */
-  static async start (port: number, warmups: number): Promise<Probe> {
+  static async start (port: number, topic: string, settings: Record<string, string>, warmups: number): Promise<Probe> {
     const client = await Client.connect(port)
-    await client.createTopic(topic, 1)
+    await client.createTopic(topic, 1, settings)
     const batch = recordBatch({ count: 1, valueBytes: 1024, timestamp: Date.now(), random: () => 1 })
     const frame = produceRequest(topic, [{ partition: 0, batch }])
     for (let i = 0; i < warmups; i++) await append(client, frame)

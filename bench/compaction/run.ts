@@ -5,7 +5,7 @@
  * | row | work |
  * |---|---|
  * | `cost` | five million records of 1 KiB with 500,000 keys, on a broker that does nothing else |
- * | `latency` | the same, while another topic gets 100 writes a second |
+ * | `latency` | the same, while two other topics, one without syncs, get 100 writes a second |
  * | `many-keys` | ten times the keys that RingMQ's smallest key map holds, in twice as many short records |
  *
  * `latency` also writes to an idle broker at the same moments. This control shows what the machine adds.
@@ -97,7 +97,16 @@ async function compact (broker: CompactingBroker, topic: KeyedTopic): Promise<Co
 /** Compacts between two quiet windows, and prints the latencies of all three. */
 async function compactWithProbes (broker: CompactingBroker, topic: KeyedTopic): Promise<Compacted> {
   const control = await startRingmq({ flush: 'always', dataDir: dataFolder('control') })
-  const probes = await Promise.all([broker, control].map(({ port }) => Probe.start(port, 5000 * share)))
+  const targets = [
+    { name: 'another topic', port: broker.port, settings: {} },
+    { name: 'another topic without syncs', port: broker.port, settings: broker.unsynced },
+    { name: 'an idle broker', port: control.port, settings: {} }
+  ]
+  const probes = await Promise.all(
+    targets.map(({ port, settings }, index) => Probe.start(port, `other-${index}`, settings, 5000 * share))
+  )
+  // A virtual disk may still be writing the topic, although it has confirmed the sync.
+  await sleep(quietWindowMs)
   const beforeMs = performance.now()
   await sleep(quietWindowMs)
   const compacted = await compact(broker, topic)
@@ -105,7 +114,7 @@ async function compactWithProbes (broker: CompactingBroker, topic: KeyedTopic): 
   await sleep(quietWindowMs)
   await Promise.all(probes.map(probe => probe.stop()))
   await control.stop()
-  for (const [index, name] of ['another topic', 'an idle broker'].entries()) {
+  for (const [index, { name }] of targets.entries()) {
     const windows = [
       probes[index]!.between(beforeMs, beforeMs + quietWindowMs),
       probes[index]!.between(compacted.startMs, compacted.endMs),

@@ -28,6 +28,8 @@ import { SegmentCopy } from './segment-copy.ts'
 
 /** A throttled round notices within this time that it must stop. */
 const sleepMsMax = 50
+/** A round works until it is this far ahead of its rate, because each sleep empties the processor's caches. */
+const sleepMsMin = 100
 /** The burst size: unused throttle budget accumulates for at most this long. */
 const savedMs = 100
 
@@ -152,7 +154,8 @@ export class Cleaning implements CleanerTurn {
     const { clock, sleep } = this.#ports
     const nowMs = clock.monotonicMs()
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - savedMs) + bytes / bytesPerSecond * 1000
-    let leftMs = Math.max(0, this.#paidUntilMs - nowMs)
+    let leftMs = this.#paidUntilMs - nowMs
+    if (leftMs < sleepMsMin) leftMs = 0
     do {
       await sleep(Math.min(leftMs, sleepMsMax))
       if (stop[0] === 1) throw new Interruption({ state: 'stopped' })

@@ -18,6 +18,8 @@ import { type Input, Interruption } from './round.ts'
 import { segmentPath } from './segment.ts'
 
 const readBytes = 1 << 20
+/** A read that ends within a batch reads that part twice, so a batch above this size gets a read of its own. */
+const largeBatchBytes = readBytes / 16
 
 /** Accounts for the bytes that a round has read or written, and may wait. @throws Interruption to stop the round */
 export type Pace = (bytes: number) => Promise<void>
@@ -47,9 +49,12 @@ export class InputBatches {
       let position = 0
       let offset: number = input.base
       for (let neededBytes = batchHeaderBytes; offset < input.end;) {
-        const bytes = this.#read(file, position, Math.min(Math.max(neededBytes, readBytes), input.size - position))
+        const wanted = neededBytes > largeBatchBytes ? neededBytes + batchHeaderBytes : readBytes
+        const count = Math.min(wanted, input.size - position)
+        // Wait before the read, so that its bytes are still in the processor's cache when they are used.
+        await this.#pace(count)
+        const bytes = this.#read(file, position, count)
         if (bytes.length < neededBytes) throw damaged(input, position, offset)
-        await this.#pace(bytes.length)
         for (let at = 0; offset < input.end; at += neededBytes) {
           neededBytes = batchHeaderBytes
           if (at + neededBytes > bytes.length) break

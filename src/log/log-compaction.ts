@@ -42,6 +42,10 @@ import { copyPath, type Segment } from './segment.ts'
 /** Compaction leaves this many bytes of the disk free, so that appends can continue. */
 export const cleanerSpace = { freeBytesMin: 64 << 20 } // lower in simulations, whose disks are small
 
+/** After a round that ran out of space, the wait until the next try: at least this, and a multiple of the round. */
+const fullWaitMsMin = 10_000
+const fullWaitFactor = 10
+
 /** The parts of the log that compaction works with. */
 export interface CompactedLog {
   readonly files: LogFiles
@@ -85,10 +89,11 @@ export class LogCompaction {
   #running: Running | undefined
   #damaged: Segment | undefined
   /**
-   * Set if the last round ran out of disk space. Another round would fail too, unless the free space or `cleanTo` has
-   * grown beyond these values.
+   * Set if the last round ran out of disk space. Another round would probably fail too, unless the free space or
+   * `cleanTo` has grown beyond these values. It is tried at `retryAtMs` in any case, because the disk may have been
+   * fuller during the copy than it was afterwards.
    */
-  #full: { readonly freeBytes: number, readonly cleanTo: Offset } | undefined
+  #full: { readonly freeBytes: number, readonly cleanTo: Offset, readonly retryAtMs: number } | undefined
   /** The compacted segment that the last 'swapped' event put into the log. */
   swapped: Swapped | undefined
   /** The outcome of the last event 'round-ended'. */
@@ -226,7 +231,8 @@ export class LogCompaction {
   async #prepare (round: Round): Promise<Interrupted | undefined> {
     const freeBytes = await this.#files.freeBytes()
     const full = this.#full
-    const isFutile = full !== undefined && freeBytes <= full.freeBytes && round.cleanTo <= full.cleanTo
+    const isFutile = full !== undefined && freeBytes <= full.freeBytes && round.cleanTo <= full.cleanTo &&
+      this.#clock.monotonicMs() < full.retryAtMs
     if (freeBytes < freeBytesMin(round) || isFutile) return { state: 'full' }
     await this.#files.syncAll()
     if (round.expires) await this.#loadTimes()
@@ -336,7 +342,9 @@ export class LogCompaction {
         // the next round waits for more free space than this.
         const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
         const freeBytes = Math.min(enoughBytes, await this.#files.freeBytes())
-        this.#full = { freeBytes, cleanTo: running.round.cleanTo }
+        const nowMs = this.#clock.monotonicMs()
+        const retryAtMs = nowMs + Math.max(fullWaitMsMin, fullWaitFactor * (nowMs - running.startedMs))
+        this.#full = { freeBytes, cleanTo: running.round.cleanTo, retryAtMs }
       }
       if (outcome.state !== 'done') return outcome
       // The log may have been reset meanwhile, and the new log must not be recorded as compacted.

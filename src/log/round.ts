@@ -53,8 +53,8 @@ export type RoundOutcome =
   /** The owner stopped the round, or the log was reset. */
   { readonly state: 'stopped' } |
   /**
-   * The disk lacks space for a copy. Further rounds end immediately with this state, until the free space or `cleanTo`
-   * grows.
+   * The disk lacks space for a copy. For a while, further rounds end immediately with this state, unless the free space
+   * or `cleanTo` grows.
    */
   { readonly state: 'full' } |
   /** A segment is damaged. No further round starts while it is in the log. */

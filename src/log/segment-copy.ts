@@ -18,7 +18,7 @@ import { copyPath, segmentPath } from './segment.ts'
 
 const writeBytes = 1 << 20
 /** The copy is synced after this many bytes, so that the syncs of other logs do not wait behind one large sync. */
-const syncBytes = 8 << 20
+const syncBytes = 1 << 20
 
 export class SegmentCopy {
   readonly #disk: Disk

@@ -315,6 +315,20 @@ t.test('a disk that was full only for a moment does not stop later rounds', asyn
   t.match(await compact(host), { state: 'done' })
 })
 
+t.test('a round tries a full disk again after a while, even if no more is free', async t => {
+  let nowMs = 0
+  const clock = { ...systemClock, monotonicMs: () => nowMs }
+  const { host, disk } = await logOf([[put('a', 'x'.repeat(1 << 20)), put('a', 'y')]], { clock })
+  // The copy fits, but the segment that it replaces would not.
+  disk.capacity = disk.usedBytes + (64.5 * 2 ** 20)
+  disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log.new') ? 'ENOSPC' : undefined
+  t.same(await compact(host), { state: 'full' })
+  disk.fault = undefined
+  t.same(await compact(host), { state: 'full' })
+  nowMs += 10_000
+  t.match(await compact(host), { state: 'done' })
+})
+
 t.test('a slow round delays no truncation, and ends with a reset or a close', async t => {
   for (const ending of ['retention', 'reset', 'close']) {
     const disk = new FaultyDisk()

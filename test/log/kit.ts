@@ -3,7 +3,7 @@
  */
 import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
-import { systemClock } from '../../src/base/clock.ts'
+import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import {
   defaultLogConfig,
@@ -30,6 +30,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 const timeoutMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
 
 export interface OpenInput {
+  readonly clock?: Clock
   readonly directory: string
   readonly disk: Disk
   readonly config?: Partial<LogConfig>
@@ -61,7 +62,7 @@ export class LogHost implements EffectSink {
       directory: input.directory,
       disk: input.disk,
       pool: input.pool ?? new BlockPool(1 << 20, 4096),
-      clock: systemClock,
+      clock: input.clock ?? systemClock,
       config: { ...defaultLogConfig, ...input.config },
       ...(input.cleaner === undefined ? {} : { cleaner: input.cleaner }),
       ...(input.bootId === undefined ? {} : { bootId: input.bootId }),

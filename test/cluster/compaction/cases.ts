@@ -12,7 +12,6 @@ export const compactionCases: Readonly<Record<string, DelayedCase>> = {
   'compaction-join': {
     about: 'kill -9 of leaders while a new replica copies a log that is being compacted',
     needs: 'three brokers',
-    flags: ['--replication-throttle', '256KiB'],
     show: joinDuringRounds
   },
   'compaction-damage': {

@@ -5,9 +5,12 @@ import { TableTopic } from './table-topic.ts'
 
 const messagesPerCycle = 5000
 const changeEveryMs = 500
-/** With the case's replication throttle, a copy of this much takes several seconds. */
-const copiedBytes = 2_000_000
+/** A copy takes several seconds, in which its leader is killed. */
+const copiedBytes = 3_000_000
+const copiedBytesPerSecond = 256 * 1024
 const killsPerCopy = 2
+/** A stalled machine can miss the moment for a kill. The case then repeats its cycle up to this many times. */
+const extraCyclesMax = 3
 
 const cyclesOf = (stage: Stage): number => Math.ceil(stage.options.messages / messagesPerCycle)
 
@@ -72,13 +75,14 @@ export async function joinDuringRounds (stage: Stage): Promise<string> {
   await topic.startCompaction()
   await topic.change()
   await topic.checkPurged()
+  await topic.throttle(copiedBytesPerSecond)
   const replaced = new AbortController()
   const write = async (): Promise<void> => {
     for (; !replaced.signal.aborted; await sleep(changeEveryMs)) await topic.change()
   }
   let interrupted = 0
   const replace = async (): Promise<void> => {
-    for (let cycle = 0; cycle < cyclesOf(stage); cycle++) {
+    for (let cycle = 0; cycle < cyclesOf(stage) + (interrupted === 0 ? extraCyclesMax : 0); cycle++) {
       const joiner = stage.below(cluster.nodes.length)
       stage.faults++
       await cluster.kill(joiner)

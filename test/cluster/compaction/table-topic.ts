@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
+import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'
 import { type Producer, RingMQ } from '../../../src/index.ts'
 import { ClusterClient, sleep } from '../cluster-client.ts'
 import type { Stage } from '../delayed/stage.ts'
@@ -94,6 +95,27 @@ export class TableTopic implements AsyncDisposable {
       1,
       { topics },
       ({ topics }) => topics[0]?.partitions[0]?.errorCode === 0 ? true : undefined,
+      waitMsMax
+    ).finally(() => client.close())
+  }
+
+  /** Limits the rate at which leaders send this topic to replicas that catch up, from their first batch on. */
+  async throttle (bytesPerSecond: number): Promise<void> {
+    const client = new ClusterClient({ addresses: this.#stage.cluster.addresses, answerMs: 10_000 })
+    const set = (resourceType: number, resourceName: string, name: string, value: string) => ({
+      resourceType,
+      resourceName,
+      configs: [{ name, value, configOperation: 0 }]
+    })
+    const resources = [
+      set(4, '', 'leader.replication.throttled.rate', String(bytesPerSecond)),
+      set(2, this.name, 'leader.replication.throttled.replicas', '*')
+    ]
+    await client.ask(
+      incrementalAlterConfigs,
+      1,
+      { resources, validateOnly: false },
+      ({ resources }) => resources.every(({ errorCode }) => errorCode === 0) ? true : undefined,
       waitMsMax
     ).finally(() => client.close())
   }
