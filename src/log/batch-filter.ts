@@ -97,11 +97,13 @@ export class BatchFilter {
     // Batches below the log start are removed too. The partition no longer knows which of them were aborted, so they
     // could be mistaken for committed ones.
     if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
+    const [base, end] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0)]
+    if (this.#keys.areAllReplaced(base, end)) return this.#standIn(batch)
     const records = this.#records
     let rest = batch
-    if (!records.open(batch)) this.#unreadable ??= baseOffsetOf(batch, 0) as Offset
+    if (!records.open(batch)) this.#unreadable ??= base as Offset
     else {
-      this.#removeObsolete(baseOffsetOf(batch, 0))
+      this.#removeObsolete(base, end)
       if (records.removedCount === records.count) return this.#standIn(batch)
       if (records.removedCount > 0) rest = records.thinned()
     }
@@ -111,17 +113,22 @@ export class BatchFilter {
     return rest.subarray()
   }
 
-  #removeObsolete (base: number): void {
+  #removeObsolete (base: number, end: number): void {
     const records = this.#records
+    const keys = this.#keys
     // Keep all tombstones after an unreadable batch, because that batch may hold the values that they delete.
     const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
-    this.#keys.prefetch(records)
+    const isCovered = keys.covers(base, end)
+    if (!isCovered) keys.prefetch(records)
     for (let index = 0; index < records.count; index++) {
       const offset = base + records.offsetDelta(index)
       if (offset >= this.#mapEnd) return
       const keyBytes = records.keyBytes(index)
       if (keyBytes < 0) continue
-      if (this.#keys.get(records.view, records.keyAt(index), keyBytes) > offset) records.remove(index)
+      const isReplaced = isCovered
+        ? keys.isReplaced(offset)
+        : keys.get(records.view, records.keyAt(index), keyBytes) > offset
+      if (isReplaced) records.remove(index)
       else if (!records.hasNullValue(index)) continue
       else if (offset < purgeBelow) records.remove(index)
       else {

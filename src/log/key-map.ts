@@ -5,8 +5,10 @@
  * ```
  *  slots     [ 0 | 1 | 0 | 12 | … ]       open addressing; the word at which an entry begins, or 0
  *  entries   [ - | offset, key length, key … | offset, key length, key … | free ]       words of 4 bytes
+ *  replaced  [ 1 0 1 1 0 … ]             a bit for each of the first offsets: a newer record has its key
  * ```
- * The slots take at most an eighth of the memory, so 128 MiB hold 2.6 million keys of 36 bytes.
+ * The slots take at most an eighth of the memory and the bits a thirty-second, so 128 MiB hold 2.6 million keys of 36
+ * bytes. The bits spare the copy most of its lookups.
  */
 import { assert } from '../base/assert.ts'
 import type { KeyedRecords } from '../record/keyed-records.ts'
@@ -26,6 +28,7 @@ const spanMax = 2 ** 31 - 1
 export class KeyMap {
   readonly #seed: number
   readonly #slots: Int32Array<ArrayBuffer>
+  readonly #replaced: Int32Array<ArrayBuffer>
   readonly #wordsMax: number
   #words: Int32Array<ArrayBuffer>
   #used = 1
@@ -40,7 +43,8 @@ export class KeyMap {
     const slots = 2 ** Math.floor(Math.log2(Math.min(bytesMax / 32, 4 * Math.max(1, keysMax))))
     this.#seed = seed | 0
     this.#slots = new Int32Array(slots)
-    this.#wordsMax = Math.floor(bytesMax / 4) - slots
+    this.#replaced = new Int32Array(slots >>> 2)
+    this.#wordsMax = Math.floor(bytesMax / 4) - slots - this.#replaced.length
     this.#words = new Int32Array(Math.min(firstWordsMax, this.#wordsMax))
   }
 
@@ -56,7 +60,10 @@ export class KeyMap {
     if (this.#size === 0) this.#firstOffset = offset
     if (offset - this.#firstOffset > spanMax) return false
     const slot = this.#find(view, at, length)
-    if (this.#slots[slot] === 0 && !this.#add(slot, view, at, length)) return false
+    if (this.#slots[slot] !== 0) {
+      const older = this.#words[this.#slots[slot]!]!
+      if (older >>> 5 < this.#replaced.length) this.#replaced[older >>> 5]! |= 1 << older
+    } else if (!this.#add(slot, view, at, length)) return false
     this.#words[this.#slots[slot]!] = offset - this.#firstOffset
     return true
   }
@@ -65,6 +72,24 @@ export class KeyMap {
   get (view: DataView, at: number, length: number): number {
     const entry = this.#slots[this.#find(view, at, length)]!
     return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
+  }
+
+  /** Whether {@link isReplaced} knows all offsets in `[from, to)`. */
+  covers (from: number, to: number): boolean {
+    return from >= this.#firstOffset && to - this.#firstOffset <= 32 * this.#replaced.length
+  }
+
+  /** Whether the record at this offset was put, and after it another with its key. */
+  isReplaced (offset: number): boolean {
+    const bit = offset - this.#firstOffset
+    return (this.#replaced[bit >>> 5]! & 1 << bit) !== 0
+  }
+
+  /** Whether the map {@link covers} these offsets, and a record is replaced at each of them. */
+  areAllReplaced (from: number, to: number): boolean {
+    if (!this.covers(from, to)) return false
+    for (let offset = from; offset < to; offset++) if (!this.isReplaced(offset)) return false
+    return true
   }
 
   /**
@@ -90,6 +115,7 @@ export class KeyMap {
   /** Frees the memory immediately, because an idle thread may not collect garbage for a long time. */
   free (): void {
     this.#slots.buffer.transfer(0)
+    this.#replaced.buffer.transfer(0)
     this.#words.buffer.transfer(0)
   }
 

@@ -16,10 +16,13 @@ export let next = 0
 
 /** Reads a varint of a valid record, and sets {@link next} to the position after it. */
 export function varint (bytes: Uint8Array, at: number): number {
-  const first = bytes[at]!
-  if (first >= 0x80) return longVarint(bytes, at)
-  next = at + 1
-  return (first >>> 1) ^ -(first & 1)
+  let raw = bytes[at]!
+  if (raw < 0x80) next = at + 1
+  else if (bytes[at + 1]! < 0x80) {
+    raw = raw & 0x7f | bytes[at + 1]! << 7
+    next = at + 2
+  } else return longVarint(bytes, at)
+  return (raw >>> 1) ^ -(raw & 1)
 }
 
 function longVarint (bytes: Uint8Array, at: number): number {

@@ -24,3 +24,16 @@ t.test('keys that differ only in trailing zeros are different', async t => {
   keys.forEach((key, offset) => map.put(...keyOf(key), offset))
   t.same(keys.map(key => map.get(...keyOf(key))), [0, 1, 2, 3, 4, 5])
 })
+
+t.test('it knows the replaced records among its first offsets, and claims nothing about others', async t => {
+  const map = new KeyMap({ bytesMax: 256, keysMax: Infinity, seed: 0 })
+  for (let offset = 100; offset < 200; offset++) map.put(...keyOf(offset === 140 ? 'once' : 'often'), offset)
+  t.same([map.covers(99, 101), map.covers(100, 164), map.covers(100, 165)], [false, true, false])
+  t.same([139, 140, 141].map(offset => map.isReplaced(offset)), [true, false, true])
+  t.same([[100, 140], [139, 141], [141, 164], [160, 170]].map(([from, to]) => map.areAllReplaced(from!, to!)), [
+    true,
+    false,
+    true,
+    false
+  ])
+})
