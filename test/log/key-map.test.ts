@@ -10,7 +10,7 @@ t.test('the map keeps every key while it grows, and still updates them when it i
   const name = (index: number): string => String(index).padStart(36, 'k')
   let count = 0
   while (map.put(...keyOf(name(count)), 2 ** 40 + count)) count++
-  t.equal(count, Math.floor((2 << 20) * 7 / 8 / 44))
+  t.equal(count, Math.floor((2 << 20) * 27 / 32 / 44))
   t.ok(Array.from({ length: count }).every((_, index) => map.get(...keyOf(name(index))) === 2 ** 40 + index))
   t.equal(map.get(...keyOf(name(count))), -1)
   t.ok(map.put(...keyOf(name(0)), 2 ** 40 + count))
