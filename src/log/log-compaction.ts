@@ -200,7 +200,7 @@ export class LogCompaction {
       this.#log.start.release(out)
       if (error === undefined) return this.#swapped(running, value as Swapped | undefined, out)
     }
-    const result = error === undefined ? value as Mapped | Copied | Interrupted | undefined : failure(error)
+    const result = error === undefined ? value as Mapped | Copied | RoundOutcome | undefined : failure(error)
     if (running.stop[0] === 1) this.#end(running, { state: 'stopped' }, out)
     else if (result === undefined) this.#log.jobs.start('clean-map', out, () => this.#map(running))
     else if (result.state === 'mapped') this.#mapped(running, result, out)
@@ -228,7 +228,8 @@ export class LogCompaction {
     for (const segment of this.#withoutTimes) await loadTimes(this.#disk, this.#files.directory, segment)
   }
 
-  async #prepare (round: Round): Promise<Interrupted | undefined> {
+  async #prepare (round: Round): Promise<RoundOutcome | undefined> {
+    if (this.#files.cannotSync) return { state: 'unsynced' }
     const freeBytes = await this.#files.freeBytes()
     const full = this.#full
     const isFutile = full !== undefined && freeBytes <= full.freeBytes && round.cleanTo <= full.cleanTo &&

@@ -143,6 +143,11 @@ export class LogFiles {
     return this.#suspect !== undefined && this.#suspect === this.writing.file
   }
 
+  /** Whether a sync has failed that no repair follows, so that all syncs fail until the log is reopened. */
+  get cannotSync (): boolean {
+    return !this.#trustWritten || (this.flush === 'os' && this.isSuspect)
+  }
+
   /** Returns the state that a checkpoint would record now. */
   state (): CheckpointState {
     const segment = this.writing

@@ -329,6 +329,17 @@ t.test('a round tries a full disk again after a while, even if no more is free',
   t.match(await compact(host), { state: 'done' })
 })
 
+t.test('under os, a sync that failed for lack of space is not reported as a full disk for ever', async t => {
+  const { host, disk } = await logOf([[put('a', 'x'), put('a', 'y')]], { config: { flush: 'os' } })
+  host.append(put('b', 'x'))
+  await host.settle(() => host.idle)
+  disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') ? 'ENOSPC' : undefined
+  t.same(await compact(host), { state: 'full' })
+  disk.fault = undefined
+  t.same(await compact(host), { state: 'unsynced' })
+  t.same(await offsets(host, disk), [0, 1, 2])
+})
+
 t.test('a slow round delays no truncation, and ends with a reset or a close', async t => {
   for (const ending of ['retention', 'reset', 'close']) {
     const disk = new FaultyDisk()

@@ -57,6 +57,6 @@ export function awaitRest (
 }
 
 /** Under `os`, a log whose sync has failed is not compacted until it is reopened. */
-function cannotSync ({ log: { config, compaction: { outcome }, failure } }: ReplicaView): boolean {
-  return config.flush === 'os' && outcome?.state === 'failed' && outcome.error === failure
+function cannotSync ({ log: { config, compaction: { outcome } } }: ReplicaView): boolean {
+  return config.flush === 'os' && outcome?.state === 'unsynced'
 }
