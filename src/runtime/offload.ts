@@ -29,7 +29,9 @@ export class Offload {
       minThreads: 0,
       maxThreads: threadsMax,
       maxQueue: queueMax,
-      idleTimeout: idleMs
+      idleTimeout: idleMs,
+      // The jobs make only short-lived garbage, for which V8 would otherwise grow the heap by about 100 MiB.
+      resourceLimits: { maxYoungGenerationSizeMb: 6 }
     })
   }
 
