@@ -53,12 +53,14 @@ export type RoundOutcome =
   /** The owner stopped the round, or the log was reset. */
   { readonly state: 'stopped' } |
   /**
-   * The disk lacks space for a copy. Further rounds end immediately with this state, until the free space or `cleanTo`
-   * grows.
+   * The disk lacks space for a copy. For a while, further rounds end immediately with this state, unless the free space
+   * or `cleanTo` grows.
    */
   { readonly state: 'full' } |
   /** A segment is damaged. No further round starts while it is in the log. */
   { readonly state: 'damaged', readonly damage: LogDamage } |
+  /** A sync has failed under the flush mode `os`. Until the log is reopened, no round can rely on its records. */
+  { readonly state: 'unsynced' } |
   { readonly state: 'failed', readonly error: unknown }
 
 /** A compacted segment that has replaced one or more segments of the log. */
