@@ -83,6 +83,8 @@ export interface KafkaToolOptions {
   readonly heapMegabytes?: number
   /** Jars and folders whose classes take the place of Kafka's own. */
   readonly classpath?: readonly string[]
+  /** Further flags of the JVM. */
+  readonly javaFlags?: readonly string[]
 }
 
 /** Runs a class of Kafka's tools to its end. @throws unless it exits 0 in time; the message holds what it printed */
@@ -97,6 +99,7 @@ export async function runKafkaTool (
     `-Xmx${options.heapMegabytes ?? 512}m`,
     '-XX:+UseG1GC',
     '-Dfile.encoding=UTF-8',
+    ...options.javaFlags ?? [],
     '-cp',
     classpath,
     kafkaTool[tool],

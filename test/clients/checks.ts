@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
-import { Kafka, logLevel } from 'kafkajs'
+import { Kafka, type KafkaConfig, logLevel } from 'kafkajs'
 import { type Client, type Member, type Sample, type Target, until } from './client.ts'
 import { storedBatches } from './stored-batches.ts'
 import { sha256OfFile, type TextFile } from './text-file.ts'
@@ -183,8 +183,8 @@ async function spread ({ broker, topic }: Target, count: number): Promise<void> 
   }
 }
 
-export function quietKafka (broker: string): Kafka {
-  return new Kafka({ clientId: 'clients-test', brokers: broker.split(','), logLevel: logLevel.NOTHING })
+export function quietKafka (broker: string, config: Partial<KafkaConfig> = {}): Kafka {
+  return new Kafka({ clientId: 'clients-test', brokers: broker.split(','), logLevel: logLevel.NOTHING, ...config })
 }
 
 export function sample (key: string | null, value: string | null, headers: Sample['headers'] = []): Sample {

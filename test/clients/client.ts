@@ -1,4 +1,5 @@
 /** What the tests ask of a client, whatever language it is written in. */
+import type { Login, Mechanism } from './login.ts'
 
 export interface Sample {
   readonly key: string | null
@@ -13,6 +14,8 @@ export interface Target {
   /** HOST:PORT, or several with commas between. */
   readonly broker: string
   readonly topic: string
+  /** Only `produce` and `join` use it. Without it, they connect in plaintext. */
+  readonly login?: Login
 }
 
 export interface ProduceOptions {
@@ -32,6 +35,8 @@ export interface Client {
   readonly checks?: readonly string[]
   /** Those it can write. */
   readonly codecs: readonly Codec[]
+  /** The logins that its driver can use; none by default. */
+  readonly mechanisms?: readonly Mechanism[]
   /** It has no way to leave out what is not committed. */
   readonly readsAll?: boolean
   /** False for records that this client has no way to express. */

@@ -5,6 +5,7 @@ import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, runOnFiles, toJsonLines } from './line-process.ts'
+import { loginVariable, mechanisms } from './login.ts'
 
 const source = join(import.meta.dirname, 'go')
 const withinMs = 180_000
@@ -24,15 +25,21 @@ export async function buildGoProgram (folder: string): Promise<void> {
 
 function goClient (name: string, folder: string): Client {
   const program = goProgram(folder)
+  let built: Promise<void> | undefined
   return {
     name,
     codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
+    mechanisms,
 
-    prepare: async () => await buildGoProgram(folder),
+    prepare: async () => await (built ??= buildGoProgram(folder)),
 
     // They are idempotent always; the codec is all there is to choose.
-    async produce ({ broker, topic }, samples, { codec = 'none' } = {}) {
-      await runProgram(program, ['produce', broker, topic, codec], { withinMs, input: toJsonLines(samples) })
+    async produce ({ broker, topic, login }, samples, { codec = 'none' } = {}) {
+      await runProgram(program, ['produce', broker, topic, codec], {
+        withinMs,
+        env: loginVariable(login),
+        input: toJsonLines(samples)
+      })
     },
 
     async consume ({ broker, topic }, count, isolation = 'read_uncommitted') {
@@ -40,10 +47,11 @@ function goClient (name: string, folder: string): Client {
       return fromJsonLines(stdout)
     },
 
-    async join ({ broker, topic }, group) {
+    async join ({ broker, topic, login }, group) {
       return memberProcess({
         command: program,
         args: ['member', broker, topic, group],
+        env: loginVariable(login),
         leave: 'end-of-input',
         read: readEvents
       })

@@ -1,6 +1,6 @@
 /** The tools of Apache Kafka, which use its Java client. */
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { kafkaClasspath, type kafkaTool, type KafkaToolOptions, runKafkaTool } from '../../bench/peers/kafka.ts'
@@ -8,7 +8,11 @@ import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client, Member, Sample, Target } from './client.ts'
 import { memberProcess } from './line-process.ts'
+import { javaSettings } from './login-settings.ts'
+import { type Login, mechanisms } from './login.ts'
 
+/** A JVM that handles a few records ends before the optimizing compiler pays off. */
+export const quickCompiler = '-XX:TieredStopAtLevel=1'
 const nullText = '(null)'
 /** Of the programs in ./java. */
 const classes = join(peersRoot, 'clients', 'java')
@@ -21,7 +25,7 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
   // The console tools pass records as lines of text.
   canSend: ({ headers }) => new Set(headers.map(([name]) => name)).size === headers.length,
 
-  async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
+  async produce ({ broker, topic, login }, samples, { codec = 'none', idempotent = false } = {}) {
     const lines = samples.map(({ key, value, headers }) => {
       const pairs = headers.map(([name, value]) => `${name}:${value ?? nullText}`).join(',')
       return `${pairs === '' ? nullText : pairs}\t${key ?? nullText}\t${value ?? nullText}\n`
@@ -43,8 +47,10 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
       '--reader-property',
       'parse.key=true',
       '--reader-property',
-      `null.marker=${nullText}`
-    ], { input: lines.join(''), classpath })
+      `null.marker=${nullText}`,
+      // Otherwise the tool only logs a rejected record.
+      ...login === undefined ? [] : ['--sync', ...loginArguments(login)]
+    ], { input: lines.join(''), classpath, javaFlags: loginFlags(login) })
   },
 
   async consume ({ broker, topic }, count, isolation = 'read_uncommitted') {
@@ -70,11 +76,12 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     return stdout.split('\n').filter(line => line !== '').map(readRecord)
   },
 
-  async join ({ broker, topic }: Target, group): Promise<Member> {
+  async join ({ broker, topic, login }: Target, group): Promise<Member> {
     return memberProcess({
       command: 'java',
       args: [
         '-Xmx256m',
+        ...loginFlags(login),
         '-cp',
         [...classpath, await kafkaClasspath()].join(':'),
         'org.apache.kafka.tools.VerifiableConsumer',
@@ -90,7 +97,8 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
         'earliest',
         '--session-timeout',
         '10000',
-        '--verbose'
+        '--verbose',
+        ...login === undefined ? [] : loginArguments(login)
       ],
       leave: 'SIGTERM',
       read: readEvent
@@ -122,6 +130,7 @@ const compile = async (): Promise<unknown> =>
 export const java: Client = {
   name: 'java',
   ...clientWith([]),
+  mechanisms,
 
   async prepare () {
     await compile()
@@ -233,6 +242,19 @@ async function performance ({ broker, topic }: Target): Promise<void> {
   // start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, …
   const figures = consumed.trim().split('\n').at(-1)!.split(', ')
   assert.equal(Number(figures[4]), records, consumed)
+}
+
+function loginArguments (login: Login): string[] {
+  const file = join(login.folder, 'client.properties')
+  writeFileSync(file, Object.entries(javaSettings(login)).map(([name, value]) => `${name}=${value}\n`).join(''))
+  return ['--command-config', file]
+}
+
+/** Since version 4, the client calls only token endpoints that the JVM's flags allow. */
+function loginFlags (login: Login | undefined): string[] {
+  if (login === undefined) return []
+  const allowed = login.mechanism === 'OAUTHBEARER' ? login.tokenUrl : ''
+  return [quickCompiler, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${allowed}`]
 }
 
 async function run (

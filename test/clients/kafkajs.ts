@@ -5,10 +5,19 @@ import { createReadStream, createWriteStream } from 'node:fs'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import kafkajs, { type IHeaders, type KafkaMessage, type Message, type Transaction } from 'kafkajs'
+import kafkajs, {
+  type IHeaders,
+  type KafkaConfig,
+  type KafkaMessage,
+  type Message,
+  type SASLOptions,
+  type Transaction
+} from 'kafkajs'
 import { Codec, compress, decompress } from '../../src/record/compression.ts'
 import { quietKafka } from './checks.ts'
 import { type Client, type Isolation, Member, type Sample, type Target } from './client.ts'
+import { nodeTlsOptions } from './login-settings.ts'
+import { type Login, mechanisms } from './login.ts'
 
 const { CompressionCodecs, CompressionTypes } = kafkajs
 const bytesMax = 1 << 26
@@ -25,6 +34,7 @@ const types = {
 export const kafkaJs: Client = {
   name: 'kafkajs',
   codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
+  mechanisms,
   canSend: ({ headers }) => headers.every(([, value]) => value !== null),
 
   async prepare () {
@@ -37,14 +47,14 @@ export const kafkaJs: Client = {
     }
   },
 
-  async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
-    const producer = quietKafka(broker).producer({
+  async produce ({ broker, topic, login }, samples, { codec = 'none', idempotent = false } = {}) {
+    const producer = quietKafka(broker, security(login)).producer({
       idempotent,
       maxInFlightRequests: idempotent ? 1 : 5,
       allowAutoTopicCreation: false
     })
-    await producer.connect()
     try {
+      await producer.connect()
       const perSend = idempotent ? 100 : samples.length
       for (let start = 0; start < samples.length; start += perSend) {
         const messages = samples.slice(start, start + perSend).map(toMessage)
@@ -63,8 +73,8 @@ export const kafkaJs: Client = {
     return samples
   },
 
-  async join ({ broker, topic }, groupId) {
-    const consumer = quietKafka(broker).consumer({
+  async join ({ broker, topic, login }, groupId) {
+    const consumer = quietKafka(broker, security(login)).consumer({
       groupId,
       sessionTimeout: 10_000,
       heartbeatInterval: 500,
@@ -154,6 +164,17 @@ export const kafkaJs: Client = {
     out.end()
     await once(out, 'finish')
   }
+}
+
+function security (login: Login | undefined): Partial<KafkaConfig> {
+  if (login === undefined) return {}
+  const ssl = nodeTlsOptions(login)
+  if (login.mechanism === 'certificate') return { ssl }
+  if (login.mechanism === 'OAUTHBEARER') {
+    return { ssl, sasl: { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: login.token }) } }
+  }
+  const { mechanism, username, password } = login
+  return { ssl, sasl: { mechanism: mechanism.toLowerCase(), username, password } as SASLOptions }
 }
 
 /** kafkajs reads through a group only, so this makes one that nobody else has. */

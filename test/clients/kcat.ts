@@ -2,12 +2,16 @@
 import { runProgram } from '../../bench/process-stats.ts'
 import type { Client, Member, ProduceOptions, Sample, Target } from './client.ts'
 import { memberProcess, runOnFiles } from './line-process.ts'
+import { librdkafkaSettings } from './login-settings.ts'
+import { type Login, mechanisms } from './login.ts'
 
 const withinMs = 120_000
 
 export const kcat: Client = {
   name: 'kcat',
   codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
+  // Debian builds librdkafka without OIDC, and kcat has no other way to get a signed token.
+  mechanisms: mechanisms.filter(mechanism => mechanism !== 'OAUTHBEARER'),
   // Headers are given for a whole call and need a value.
   canSend: ({ headers }) => headers.every(([, value]) => value !== null),
 
@@ -27,7 +31,7 @@ export const kcat: Client = {
       })
   },
 
-  async produce ({ broker, topic }, samples, options = {}) {
+  async produce ({ broker, topic, login }, samples, options = {}) {
     // One call for each run of records that need the same flags.
     const runs: { flags: string[], input: string }[] = []
     for (const { key, value, headers } of samples) {
@@ -42,10 +46,8 @@ export const kcat: Client = {
       else runs.push({ flags, input: line })
     }
     for (const { flags, input } of runs) {
-      await runProgram('kcat', ['-P', '-b', broker, '-t', topic, '-p', '0', ...settings(options), ...flags], {
-        withinMs,
-        input
-      })
+      const args = ['-P', ...connection(broker, login), '-t', topic, '-p', '0', ...settings(options), ...flags]
+      await runProgram('kcat', args, { withinMs, input })
     }
   },
 
@@ -71,10 +73,11 @@ export const kcat: Client = {
     return stdout.split('\n').filter(Boolean).map(readRecord)
   },
 
-  async join ({ broker, topic }, group): Promise<Member> {
+  async join ({ broker, topic, login }, group): Promise<Member> {
+    const flags = ['-G', group, '-X', 'auto.offset.reset=earliest', '-E', '-f', 'record %p %o\\n', '-u']
     return memberProcess({
       command: 'kcat',
-      args: ['-b', broker, '-G', group, '-X', 'auto.offset.reset=earliest', '-E', '-f', 'record %p %o\\n', '-u', topic],
+      args: [...connection(broker, login), ...flags, topic],
       leave: 'SIGTERM',
       read: (line, member) => {
         const record = /^record (\d+) (\d+)$/.exec(line)
@@ -99,6 +102,11 @@ export const kcat: Client = {
       { output: path, withinMs }
     )
   }
+}
+
+function connection (broker: string, login: Login | undefined): string[] {
+  const security = login === undefined ? [] : Object.entries(librdkafkaSettings(login))
+  return ['-b', broker, ...security.flatMap(([name, value]) => ['-X', `${name}=${value}`])]
 }
 
 function settings ({ codec, idempotent }: ProduceOptions): string[] {

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import {
+  type ConnectionOptions,
   Consumer,
   type Message,
   MessagesStreamFallbackModes,
@@ -11,6 +12,8 @@ import {
   stringSerializer
 } from '@platformatic/kafka'
 import { type Client, Member, type Sample } from './client.ts'
+import { nodeTlsOptions } from './login-settings.ts'
+import { type Login, mechanisms } from './login.ts'
 
 type Text = string | null
 
@@ -25,18 +28,22 @@ export const platformatic: Client = {
   // Not `failover`: version 1.35 looks for the coordinator of its group once, and never for the next one.
   checks: ['quick', 'values', 'codecs', 'idempotent', 'group'],
   codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
+  mechanisms,
   endsEmpty: true,
   // Headers are a map.
   canSend: ({ headers }) => new Set(headers.map(([name]) => name)).size === headers.length,
 
   async prepare () {},
 
-  async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
+  async produce ({ broker, topic, login }, samples, { codec = 'none', idempotent = false } = {}) {
     const producer = new Producer<Text, Text, Text, Text>({
       clientId,
       bootstrapBrokers: broker.split(','),
       serializers,
-      idempotent
+      idempotent,
+      ...security(login),
+      // The library retries a rejected login, and an idempotent producer has no limit of retries by default.
+      ...login === undefined ? {} : { retries: 3 }
     })
     try {
       const perSend = idempotent ? 100 : samples.length
@@ -119,8 +126,8 @@ export const platformatic: Client = {
     ]
   },
 
-  async join ({ broker, topic }, groupId) {
-    const consumer = newConsumer(broker, groupId)
+  async join ({ broker, topic, login }, groupId) {
+    const consumer = newConsumer(broker, groupId, login)
     const member = new Member(async () => {
       await stream.close()
       await consumer.close()
@@ -146,12 +153,22 @@ export const platformatic: Client = {
   }
 }
 
-function newConsumer (broker: string, groupId: string): Consumer<Text, Text, Text, Text> {
+function security (login: Login | undefined): Pick<ConnectionOptions, 'tls' | 'sasl'> {
+  if (login === undefined) return {}
+  const tls = nodeTlsOptions(login)
+  if (login.mechanism === 'certificate') return { tls }
+  if (login.mechanism === 'OAUTHBEARER') return { tls, sasl: { mechanism: 'OAUTHBEARER', token: login.token } }
+  const { mechanism, username, password } = login
+  return { tls, sasl: { mechanism, username, password } }
+}
+
+function newConsumer (broker: string, groupId: string, login?: Login): Consumer<Text, Text, Text, Text> {
   return new Consumer({
     clientId,
     groupId,
     bootstrapBrokers: broker.split(','),
-    deserializers: { key: deserialize, value: deserialize, headerKey: deserialize, headerValue: deserialize }
+    deserializers: { key: deserialize, value: deserialize, headerKey: deserialize, headerValue: deserialize },
+    ...security(login)
   })
 }
 

@@ -7,6 +7,8 @@ import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client, Target } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, toJsonLines } from './line-process.ts'
+import { librdkafkaSettings } from './login-settings.ts'
+import { type Login, loginVariable, mechanisms } from './login.ts'
 
 const source = join(import.meta.dirname, 'python')
 export const interpreter = join(peersRoot, 'python', 'bin', 'python')
@@ -38,12 +40,13 @@ function pythonClient (name: string, program: string): Client {
   return {
     name,
     codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
+    mechanisms,
     prepare: preparePython,
 
-    async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
+    async produce ({ broker, topic, login }, samples, { codec = 'none', idempotent = false } = {}) {
       await runProgram(interpreter, command('produce', broker, topic, codec, String(idempotent)), {
         withinMs,
-        env,
+        env: envFor(login),
         input: toJsonLines(samples)
       })
     },
@@ -56,11 +59,11 @@ function pythonClient (name: string, program: string): Client {
       return fromJsonLines(stdout)
     },
 
-    async join ({ broker, topic }, group) {
+    async join ({ broker, topic, login }, group) {
       return memberProcess({
         command: interpreter,
         args: command('member', broker, topic, group),
-        env,
+        env: envFor(login),
         leave: 'end-of-input',
         read: readEvents
       })
@@ -78,6 +81,11 @@ function pythonClient (name: string, program: string): Client {
       ]
     }
   }
+}
+
+function envFor (login: Login | undefined): Record<string, string> {
+  if (login === undefined) return env
+  return { ...env, ...loginVariable(login), LIBRDKAFKA_SETTINGS: JSON.stringify(librdkafkaSettings(login)) }
 }
 
 let prepared: Promise<unknown> | undefined

@@ -7,9 +7,10 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePort } from '../ports.ts'
 import { CompactedTopic } from './compacted-topic.ts'
-import { examples, quickWorker, startJava } from './java.ts'
+import { examples, javaLogin, type Properties, quickWorker, startJava } from './java.ts'
 import type { Program } from './program.ts'
 import { type Rig, waitMsMax } from './rig.ts'
+import { sinkRights, sourceRights, workerRights } from './rights.ts'
 import { feed, follow } from './traffic.ts'
 
 export async function connect (rig: Rig): Promise<string> {
@@ -18,11 +19,16 @@ export async function connect (rig: Rig): Promise<string> {
   await writeFile(input, '')
   await client.admin().createTopic({ name: 'access', partitions: 1 })
 
+  const workerLogin = await javaLogin(rig, 'worker', workerRights)
+  const connectorClients = ['producer.override.', 'consumer.override.', 'admin.override.']
+  const sourceLogin = await javaLogin(rig, 'file-source', sourceRights, connectorClients)
+  const sinkLogin = await javaLogin(rig, 'file-sink', sinkRights, connectorClients)
+
   const workers: Program[] = []
   let url = ''
   for (let index = 0; index < size.workers; index++) {
     url = `http://127.0.0.1:${await freePort()}`
-    const overrides = { ...quickWorker, 'bootstrap.servers': rig.brokers, listeners: url }
+    const overrides = { ...quickWorker, ...workerLogin, 'bootstrap.servers': rig.brokers, listeners: url }
     const main = 'org.apache.kafka.connect.cli.ConnectDistributed'
     workers.push(
       await startJava(rig, { name: `worker-${index}`, main, example: 'connect-worker.properties', overrides })
@@ -31,8 +37,8 @@ export async function connect (rig: Rig): Promise<string> {
   const offsets = await CompactedTopic.open(rig, 'connect-offsets')
   const configs = await CompactedTopic.open(rig, 'connect-configs')
   await CompactedTopic.open(rig, 'connect-status')
-  await addConnector(rig, url, 'file-source', {})
-  await addConnector(rig, url, 'file-sink', { 'consumer.override.session.timeout.ms': '6000' })
+  await addConnector(rig, url, 'file-source', sourceLogin)
+  await addConnector(rig, url, 'file-sink', { ...sinkLogin, 'consumer.override.session.timeout.ms': '6000' })
 
   let written = 0
   const stopFeed = feed(rig, async () => await appendFile(input, `<${written++}>\n`))
@@ -60,7 +66,7 @@ export async function connect (rig: Rig): Promise<string> {
 }
 
 /** Creates the connector of an example's JSON file. */
-async function addConnector (rig: Rig, url: string, name: string, overrides: Record<string, string>): Promise<void> {
+async function addConnector (rig: Rig, url: string, name: string, overrides: Properties): Promise<void> {
   const example = JSON.parse(await readFile(join(examples, `${name}.json`), 'utf8')) as object
   await rig.eventually(async () => {
     const response = await fetch(`${url}/connectors/${name}/config`, {

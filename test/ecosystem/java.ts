@@ -3,8 +3,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
 import { kafkaVersion, mavenClasspath } from '../../bench/peers/kafka.ts'
+import { javaSettings } from '../clients/login-settings.ts'
 import { Program } from './program.ts'
 import type { Rig } from './rig.ts'
+import type { Right } from './security.ts'
 
 export type Properties = Readonly<Record<string, string | number>>
 
@@ -60,6 +62,22 @@ export async function startJava (rig: Rig, { name, main, example, overrides }: J
     main,
     file
   ])
+}
+
+/**
+ * Creates a user with these rights, and returns the properties of its login once for each prefix. A rig without
+ * security needs none.
+ */
+export async function javaLogin (
+  rig: Rig,
+  name: string,
+  rights: readonly Right[],
+  prefixes = ['']
+): Promise<Properties> {
+  if (rig.security === undefined) return {}
+  const { login } = await rig.security.addUser(rig, name, 'SCRAM-SHA-512', rights)
+  const settings = Object.entries(javaSettings(login))
+  return Object.fromEntries(prefixes.flatMap(prefix => settings.map(([key, value]) => [prefix + key, value])))
 }
 
 /** The properties of a Connect worker that make it start fast, commit often and be replaced soon after a kill. */

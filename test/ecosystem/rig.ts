@@ -7,6 +7,7 @@ import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { openNetwork } from '../cluster/network.ts'
+import { Security } from './security.ts'
 
 export interface Size {
   /** The SIGKILLs of brokers and programs together. */
@@ -14,6 +15,8 @@ export interface Size {
   /** The workers of Kafka Connect. */
   readonly workers: number
   readonly seed: number
+  /** Whether the brokers require TLS, logins and ACLs. The rig's own client is then the administrator. */
+  readonly isSecured?: boolean
 }
 
 interface Kills {
@@ -32,15 +35,17 @@ export class Rig {
   readonly size: Size
   readonly folder: string
   readonly cluster: Cluster
+  readonly security: Security | undefined
   readonly client: RingMQ
   readonly #random: RandomSource
   readonly #cleanups: Array<() => Promise<unknown>> = []
   #failure: unknown
 
-  private constructor (size: Size, folder: string, cluster: Cluster) {
+  private constructor (size: Size, folder: string, cluster: Cluster, security: Security | undefined) {
     this.size = size
     this.folder = folder
     this.cluster = cluster
+    this.security = security
     this.client = this.connect(this.brokers)
     this.#random = seededRandom(size.seed)
   }
@@ -48,13 +53,16 @@ export class Rig {
   /** Runs a trial on a new rig. If it fails, the folder is kept with the data and all logs, and the error names it. */
   static async run<T> (size: Size, trial: (rig: Rig) => Promise<T>): Promise<T> {
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-ecosystem-'))
+    const network = await openNetwork('plain', 3)
+    using security = size.isSecured === true ? await Security.open(folder, network) : undefined
     const cluster = await Cluster.start({
-      network: await openNetwork('plain', 3),
+      network,
       folder,
+      ...security?.clusterOptions,
       // The slower Raft clock keeps a busy machine from causing elections all the time.
       flags: ['--threads=1', '--jobs-port=0', '--default-replication-factor=3', '--raft-rtt-millisecond=200']
     })
-    const rig = new Rig(size, folder, cluster)
+    const rig = new Rig(size, folder, cluster, security)
     let result: T
     try {
       result = await trial(rig)
@@ -77,7 +85,7 @@ export class Rig {
 
   /** Returns a client whose calls outlast every outage of a trial. */
   connect (brokers: string): RingMQ {
-    const client = new RingMQ({ brokers, timeoutMs: waitMsMax })
+    const client = new RingMQ({ brokers, timeoutMs: waitMsMax, ...this.security?.folder.login() })
     this.atEnd(async () => await client.close({ timeout: 1000 }))
     return client
   }

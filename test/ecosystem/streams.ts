@@ -8,8 +8,9 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProgram } from '../../bench/process-stats.ts'
 import { CompactedTopic } from './compacted-topic.ts'
-import { ecosystemClasspath, examples, frugalFlags, startJava } from './java.ts'
+import { ecosystemClasspath, examples, frugalFlags, javaLogin, startJava } from './java.ts'
 import { type Rig, waitMsMax } from './rig.ts'
+import { wordCountRights } from './rights.ts'
 import { feed } from './traffic.ts'
 import { WordCounts } from './word-counts.ts'
 
@@ -52,6 +53,7 @@ export async function streams (rig: Rig): Promise<string> {
     example: 'word-count.properties',
     overrides: {
       'bootstrap.servers': rig.brokers,
+      ...await javaLogin(rig, 'word-count', wordCountRights),
       'state.dir': state,
       // A static member takes over from its killed predecessor without waiting for the session to expire.
       'group.instance.id': 'only',

@@ -10,6 +10,11 @@ export const trials: Readonly<Record<string, (rig: Rig) => Promise<string>>> = {
 
 export async function runTrials (names: readonly string[], size: Size, results: Results): Promise<void> {
   for (const name of names) {
-    await results.run(name, async () => console.log(`${name}: ${await Rig.run(size, trials[name]!)}`))
+    await results.run(name, async () =>
+      await Rig.run(size, async rig => {
+        console.log(`${name}: ${await trials[name]!(rig)}`)
+        // A program may try more than it needs, and go on without it.
+        for (const denial of await rig.security?.denials() ?? []) console.log(`${name}: denied ${denial}`)
+      }))
   }
 }

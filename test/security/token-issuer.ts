@@ -1,10 +1,10 @@
 /** An identity provider for tests: it serves its public keys over HTTPS on loopback, and signs tokens. */
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import type { ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { type CryptoKey, exportJWK, generateKeyPair, type JWK, type JWTPayload, SignJWT } from 'jose'
-import type { Test } from 'tap'
 import type { BrokerOptions } from '../../src/index.ts'
 import type { SecurityFolder } from './kit.ts'
 
@@ -23,11 +23,13 @@ export class TokenIssuer {
   readonly audience = 'ringmq'
   /** The published keys. The last one signs. */
   keys: SigningKey[]
-  /** The number of requests so far. */
+  /** The number of requests for the keys so far. */
   requests = 0
   /** Takes the place of the usual response while it is set. */
   respond: ((response: ServerResponse) => void) | undefined
-  #url = ''
+  /** The tokens of the registered clients, by their Authorization header. */
+  readonly #tokens = new Map<string | undefined, string>()
+  #origin = ''
   #caFile = ''
 
   constructor (key: SigningKey) {
@@ -35,16 +37,17 @@ export class TokenIssuer {
   }
 
   /** Starts an issuer whose certificate is from the folder's CA. */
-  static async start (t: Pick<Test, 'teardown'>, folder: SecurityFolder): Promise<TokenIssuer> {
+  static async start (t: { teardown(stop: () => void): void }, folder: SecurityFolder): Promise<TokenIssuer> {
     const issuer = new TokenIssuer(await signingKey('first'))
-    const server = createServer(await folder.serverCertificate(), (_request, response) => {
+    const server = createServer(await folder.serverCertificate(), (request, response) => {
+      if (request.url === '/token') return issuer.#grant(request, response)
       issuer.requests++
       if (issuer.respond === undefined) response.end(issuer.keySet)
       else issuer.respond(response)
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     t.teardown(() => server.close().closeAllConnections())
-    issuer.#url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/keys`
+    issuer.#origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
     issuer.#caFile = folder.paths.ca
     return issuer
   }
@@ -58,7 +61,7 @@ export class TokenIssuer {
     return {
       oauthIssuer: this.issuer,
       oauthAudience: this.audience,
-      oauthJwksUrl: this.#url,
+      oauthJwksUrl: `${this.#origin}/keys`,
       oauthCaFile: this.#caFile
     } satisfies BrokerOptions
   }
@@ -68,7 +71,7 @@ export class TokenIssuer {
     return {
       RINGMQ_SECURITY_OAUTH_ISSUER: this.issuer,
       RINGMQ_SECURITY_OAUTH_AUDIENCE: this.audience,
-      RINGMQ_SECURITY_OAUTH_JWKS_URL: this.#url,
+      RINGMQ_SECURITY_OAUTH_JWKS_URL: `${this.#origin}/keys`,
       RINGMQ_SECURITY_OAUTH_CA_FILE: this.#caFile
     }
   }
@@ -89,5 +92,19 @@ export class TokenIssuer {
     })
       .setProtectedHeader({ alg: jwk.alg, kid: jwk.kid })
       .sign(privateKey)
+  }
+
+  /** Returns the settings with which a client fetches `token` by OAuth's client credentials grant. */
+  register (clientId: string, token: string): { tokenUrl: string, clientId: string, clientSecret: string } {
+    const clientSecret = randomUUID()
+    this.#tokens.set(`Basic ${btoa(`${clientId}:${clientSecret}`)}`, token)
+    return { tokenUrl: `${this.#origin}/token`, clientId, clientSecret }
+  }
+
+  #grant ({ headers }: IncomingMessage, response: ServerResponse): void {
+    const token = this.#tokens.get(headers.authorization)
+    const body = token === undefined ? { error: 'invalid_client' } : { access_token: token, token_type: 'Bearer' }
+    response.writeHead(token === undefined ? 401 : 200, { 'content-type': 'application/json' })
+    response.end(JSON.stringify(body))
   }
 }

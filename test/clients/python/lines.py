@@ -7,12 +7,16 @@
                                                     ["commit"] and ["abort"] on stdin, {"answer":true} or {"refusal":TEXT} on stdout
     PROGRAM chain BROKER INPUT OUTPUT GROUP ID      copies a topic in transactions with the group's offsets, until it is killed
 
-BROKER may be several, with commas between.
+BROKER may be several, with commas between. The variable CLIENT_LOGIN may hold a login for produce and member; see ../login.ts.
 """
 import json
+import logging
+import os
 import random
 import sys
 import threading
+
+LOGIN = json.loads(os.environ.get("CLIENT_LOGIN", "null"))
 
 
 def encode(text):
@@ -21,6 +25,30 @@ def encode(text):
 
 def decode(data):
     return None if data is None else bytes(data).decode()
+
+
+def fail(text):
+    """Ends the program at once, from any thread or callback."""
+    print(text, file=sys.stderr, flush=True)
+    os._exit(1)
+
+
+class StopAtFailedLogin(logging.Handler):
+    """kafka-python and aiokafka name a rejected login only in their logs. Later they raise "Unable to bootstrap"."""
+
+    def emit(self, record):
+        if "SaslAuthenticationFailed" in record.getMessage():
+            fail(record.getMessage())
+
+
+def sasl_settings(token_provider):
+    """The protocol and the SASL settings, which kafka-python and aiokafka name alike."""
+    if LOGIN["mechanism"] == "certificate":
+        return {"security_protocol": "SSL"}
+    sasl = {"security_protocol": "SASL_SSL", "sasl_mechanism": LOGIN["mechanism"]}
+    if LOGIN["mechanism"] == "OAUTHBEARER":
+        return {**sasl, "sasl_oauth_token_provider": token_provider}
+    return {**sasl, "sasl_plain_username": LOGIN["username"], "sasl_plain_password": LOGIN["password"]}
 
 
 def samples():
@@ -82,6 +110,8 @@ def attempts():
 
 def main(produce, consume, member, transact, chain):
     command, broker, topic, *rest = sys.argv[1:]
+    if LOGIN is not None:
+        logging.getLogger().addHandler(StopAtFailedLogin())
     if command == "produce":
         produce(broker, topic, rest[0], rest[1] == "true")
     elif command == "consume":

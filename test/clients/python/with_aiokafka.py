@@ -3,14 +3,28 @@ import asyncio
 import threading
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
+from aiokafka.abc import AbstractTokenProvider
 from aiokafka.errors import KafkaError
+from aiokafka.helpers import create_ssl_context
 
 import lines
 
 
+class Token(AbstractTokenProvider):
+    async def token(self):
+        return lines.LOGIN["token"]
+
+
+def security():
+    if (login := lines.LOGIN) is None:
+        return {}
+    context = create_ssl_context(cafile=login["caFile"], certfile=login.get("certFile"), keyfile=login.get("keyFile"))
+    return {"ssl_context": context, **lines.sasl_settings(Token())}
+
+
 async def produce(broker, topic, codec, idempotent):
     producer = AIOKafkaProducer(bootstrap_servers=broker, acks="all", compression_type=None if codec == "none" else codec,
-                                enable_idempotence=idempotent, linger_ms=20, max_batch_size=300000, max_request_size=300000)
+                                enable_idempotence=idempotent, linger_ms=20, max_batch_size=300000, max_request_size=300000, **security())
     async with producer:
         pending = [await producer.send(topic, value, key, 0, headers=headers) for key, value, headers in lines.samples()]
         await asyncio.gather(*pending)
@@ -46,7 +60,7 @@ async def member(broker, topic, group):
             lines.print_assigned(each.partition for each in assigned)
 
     consumer = AIOKafkaConsumer(bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", session_timeout_ms=10000,
-                                heartbeat_interval_ms=500, auto_commit_interval_ms=100, fetch_max_wait_ms=200)
+                                heartbeat_interval_ms=500, auto_commit_interval_ms=100, fetch_max_wait_ms=200, **security())
     consumer.subscribe([topic], listener=Listener())
     async with consumer:
         while not stop.is_set():

@@ -1,12 +1,23 @@
 """confluent-kafka (librdkafka) on behalf of the client tests; see lines.py."""
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+import json
+import os
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import lines
+
+SECURITY = json.loads(os.environ.get("LIBRDKAFKA_SETTINGS", "{}"))
+
+
+def stop_at_failed_login(error):
+    """librdkafka reports a rejected login only to this callback, and goes on trying."""
+    if error.code() == KafkaError._AUTHENTICATION:
+        lines.fail(error)
 
 
 def produce(broker, topic, codec, idempotent):
     producer = Producer({"bootstrap.servers": broker, "compression.type": codec, "enable.idempotence": idempotent,
-                         "batch.num.messages": 100, "linger.ms": 20})
+                         "batch.num.messages": 100, "linger.ms": 20, "error_cb": stop_at_failed_login, **SECURITY})
 
     def delivered(error, _):
         if error is not None:
@@ -36,7 +47,8 @@ def member(broker, topic, group):
                 lines.print_committed(place.partition, place.offset)
 
     consumer = Consumer({"bootstrap.servers": broker, "group.id": group, "auto.offset.reset": "earliest", "session.timeout.ms": 10000,
-                         "heartbeat.interval.ms": 500, "auto.commit.interval.ms": 100, "fetch.wait.max.ms": 200, "on_commit": committed})
+                         "heartbeat.interval.ms": 500, "auto.commit.interval.ms": 100, "fetch.wait.max.ms": 200, "on_commit": committed,
+                         **SECURITY})
     consumer.subscribe([topic], on_assign=lambda _, assigned: lines.print_assigned(each.partition for each in assigned),
                        on_revoke=lambda _, revoked: lines.print_assigned([]))
     while not stop.is_set():

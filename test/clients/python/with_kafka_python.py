@@ -3,15 +3,28 @@ import signal
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.errors import KafkaConnectionError
+from kafka.net.sasl.oauth import AbstractTokenProvider
 
 import lines
 
 STUCK_S = 20
 
 
+class Token(AbstractTokenProvider):
+    def token(self):
+        return lines.LOGIN["token"]
+
+
+def security():
+    if (login := lines.LOGIN) is None:
+        return {}
+    return {"ssl_cafile": login["caFile"], "ssl_certfile": login.get("certFile"), "ssl_keyfile": login.get("keyFile"),
+            **lines.sasl_settings(Token())}
+
+
 def produce(broker, topic, codec, idempotent):
     producer = KafkaProducer(bootstrap_servers=broker, acks="all", compression_type=None if codec == "none" else codec,
-                             enable_idempotence=idempotent, linger_ms=20, batch_size=4096)
+                             enable_idempotence=idempotent, linger_ms=20, batch_size=4096, **security())
     pending = [producer.send(topic, value, key, headers, 0) for key, value, headers in lines.samples()]
     for future in pending:
         future.get(30)
@@ -35,7 +48,8 @@ def member(broker, topic, group):
                 lines.print_committed(place.partition, data.offset)
 
     consumer = KafkaConsumer(bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", session_timeout_ms=10000,
-                             heartbeat_interval_ms=500, auto_commit_interval_ms=100, default_offset_commit_callback=committed, fetch_max_wait_ms=200)
+                             heartbeat_interval_ms=500, auto_commit_interval_ms=100, default_offset_commit_callback=committed, fetch_max_wait_ms=200,
+                             **security())
 
     class Listener(ConsumerRebalanceListener):
         def on_partitions_revoked(self, revoked):

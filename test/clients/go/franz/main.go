@@ -23,7 +23,7 @@ var codecs = map[string]kgo.CompressionCodec{
 func main() { lines.Main(franz{}) }
 
 func (franz) Produce(ctx context.Context, brokers []string, topic, codec string, next func() (*lines.Record, error)) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic),
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codecs[codec]))
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (franz) Consume(ctx context.Context, brokers []string, topic string, count 
 	if committedOnly {
 		isolation = kgo.ReadCommitted()
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumePartitions(start), kgo.FetchIsolationLevel(isolation))
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumePartitions(start), kgo.FetchIsolationLevel(isolation))
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (franz) Member(ctx context.Context, brokers []string, topic, group string, 
 			}
 		}
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitInterval(100*time.Millisecond), kgo.AutoCommitCallback(committed),
 		kgo.SessionTimeout(10*time.Second), kgo.HeartbeatInterval(500*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
@@ -124,7 +124,7 @@ type transactor struct {
 }
 
 func (franz) Transact(ctx context.Context, brokers []string, id string, timeout time.Duration) (lines.Transactor, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	return transactor{ctx, client}, err
 }
 

@@ -8,7 +8,7 @@
 //	PROGRAM transact BROKERS ID TIMEOUT_MS          a producer with this transactional id; its commands as JSON lines: see obey
 //	PROGRAM chain BROKERS INPUT OUTPUT GROUP ID     copies a topic in transactions, until it is killed
 //
-// BROKERS are one or more of HOST:PORT, with commas between.
+// BROKERS are one or more of HOST:PORT, with commas between. The variable CLIENT_LOGIN may hold a login.
 package lines
 
 import (

@@ -28,6 +28,7 @@ func newConfig() *sarama.Config {
 	config := sarama.NewConfig()
 	config.Version = sarama.MaxVersion
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	addLogin(config)
 	return config
 }
 
@@ -64,6 +65,10 @@ func (client) Produce(_ context.Context, brokers []string, topic, codec string, 
 			return nil
 		}
 		if err := producer.SendMessages(messages); err != nil {
+			// The list's own text has only the number of errors.
+			if each, isList := errors.AsType[sarama.ProducerErrors](err); isList {
+				return each[0]
+			}
 			return err
 		}
 	}
