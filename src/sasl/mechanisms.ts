@@ -14,3 +14,6 @@ export function isScram (mechanism: string): mechanism is ScramMechanism {
 export class SaslError extends Error {
   override readonly name = 'SaslError'
 }
+
+/** Begins the error message of a SaslAuthenticate without a handshake, if the client cannot do without a login. */
+export const loginRequired = 'this listener requires a login'

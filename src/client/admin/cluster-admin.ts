@@ -166,7 +166,10 @@ export class ClusterAdmin {
         errorCode: number
         errorMessage?: string | null
       }
-      check(response.errorCode, response.errorMessage ?? null, { cluster: reading.has(api) ? 'Describe' : 'Alter' })
+      check(response.errorCode, response.errorMessage ?? null, {
+        cluster: reading.has(api) ? 'Describe' : 'Alter',
+        user: this.#cluster.username
+      })
       return response
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }

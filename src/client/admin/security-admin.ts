@@ -200,7 +200,9 @@ export class SecurityAdmin {
       const connection = await inTime(this.#cluster.any())
       isSent = true
       const response = await connection.request(api, version, request)
-      for (const { errorCode, errorMessage } of results(response)) check(errorCode, errorMessage, needs)
+      for (const { errorCode, errorMessage } of results(response)) {
+        check(errorCode, errorMessage, { ...needs, user: this.#cluster.username })
+      }
       return response
     }, error => isRetriable(error) && (canRepeat || !isSent || isRejected(error)))
   }

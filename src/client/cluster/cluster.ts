@@ -263,7 +263,7 @@ export class Cluster {
     if (create && topics.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) {
       return await this.topics(names)
     }
-    return topics.map(topicInfo)
+    return topics.map(topic => topicInfo(topic, this.username))
   }
 
   /** Returns all topics except the internal ones. */
@@ -277,7 +277,7 @@ export class Cluster {
    */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
     return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode))
-      .map(topicInfo)
+      .map(topic => topicInfo(topic, this.username))
   }
 
   /** Returns a topic once all its partitions have leaders. It waits until the timeout for a newly created topic. */
@@ -308,12 +308,12 @@ export class Cluster {
       topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
       timeoutMs: this.timeoutMs
     })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Create')
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Create', this.username)
   }
 
   async deleteTopic (name: string): Promise<void> {
     const response = await this.requestSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Delete')
+    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Delete', this.username)
   }
 
   /** Returns the settings that were set on this topic, without the defaults. */
@@ -323,7 +323,7 @@ export class Cluster {
       resources: [{ resourceType: topicResource, resourceName: name }]
     })
     return response.results.flatMap(result => {
-      checkTopic(name, result.errorCode, result.errorMessage, 'DescribeConfigs')
+      checkTopic(name, result.errorCode, result.errorMessage, 'DescribeConfigs', this.username)
       return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({
         name,
         value: value ?? ''
@@ -336,7 +336,7 @@ export class Cluster {
     const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
     })
-    checkTopic(name, result!.errorCode, result!.errorMessage, 'DescribeConfigs')
+    checkTopic(name, result!.errorCode, result!.errorMessage, 'DescribeConfigs', this.username)
     return new Map(result!.configs.map(({ name, value }) => [name, value]))
   }
 
@@ -353,7 +353,7 @@ export class Cluster {
         validateOnly: false
       })
       for (const { errorCode, errorMessage } of response.resources) {
-        checkTopic(topic, errorCode, errorMessage, 'AlterConfigs')
+        checkTopic(topic, errorCode, errorMessage, 'AlterConfigs', this.username)
       }
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
@@ -420,7 +420,7 @@ export class Cluster {
           topics: [{ name: topic.name, partitions: requested }]
         })
         for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {
-          checkTopic(topic.name, partition.errorCode, null, 'Describe')
+          checkTopic(topic.name, partition.errorCode, null, 'Describe', this.username)
           found.set(partition.index, partition.offset)
         }
       }
@@ -435,7 +435,7 @@ export class Cluster {
       const response = await inTime(connection.request(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
       // Write on any topic is enough, although a denial names the cluster.
       if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-        throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write')
+        throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', this.username)
       }
       check(response.errorCode)
       return { producerId: response.producerId, epoch: response.producerEpoch }
@@ -452,8 +452,8 @@ export class Cluster {
 /** The error codes for a topic that does not exist or whose name is invalid. */
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
 
-function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
-  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode, null, 'Read, Write or Describe')
+function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number], user: string | undefined): TopicInfo {
+  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode, null, 'Read, Write or Describe', user)
   const partitions = topic.partitions.map((
     { index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }
   ) => ({

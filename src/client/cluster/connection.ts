@@ -14,9 +14,11 @@ import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { saslAuthenticate } from '../../protocol/apis/sasl-authenticate.ts'
 import { lengthBytes, readResponse, writeRequest } from '../../protocol/client-frame.ts'
 import { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { loginRequired } from '../../sasl/mechanisms.ts'
 import { AccessError } from '../errors/access-error.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
@@ -36,6 +38,7 @@ const keepAliveMs = 60_000
 const throttleMsMax = 300_000
 /** The first two bytes of a TLS alert, with which a server that requires TLS responds to anything else. */
 const tlsAlert = 0x1503
+const probeMsMax = 5000
 export const defaultClientId = 'ringmq'
 
 export interface TimeLimits {
@@ -100,6 +103,9 @@ export class Connection {
   #silentSinceMs = systemClock.monotonicMs()
   #checkAtMs = Infinity
   #cancelCheck: (() => void) | undefined
+  /** The connection that asks the broker why it closed this one. */
+  #probe: Connection | undefined
+  #isProbe = false
 
   readonly #opened = Promise.withResolvers<this>()
 
@@ -372,6 +378,7 @@ export class Connection {
   }
 
   #break (code: string, cause?: unknown): void {
+    if (this.#failure !== undefined || this.#probe !== undefined) return
     // A broker that rejects a client often just closes the connection, so the step at which it did is the only clue.
     const state = this.#state
     const step = state === 'connecting' || state === 'logging-in'
@@ -380,10 +387,25 @@ export class Connection {
       ? undefined
       : 'first-request'
     const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket, step, code, cause)
+    if (found?.isFinal === true) return this.#fail(new AccessError(this.address, 'TLS_FAILED', found.text, cause))
+    const failure = new ConnectionError(this.address, code, { node: this.#node, cause, advice: found?.text })
+    const mayNeedLogin = step === 'first-request' && found !== undefined && this.#security!.hasOnlyTls
+    if (mayNeedLogin && !this.#isProbe) this.#failAfterProbe(failure)
+    else this.#fail(failure)
+  }
+
+  /**
+   * A closed connection could also mean a restart, so only the broker's own word makes a missing login final. RingMQ
+   * gives it in response to a SaslAuthenticate without a handshake. This never rejects.
+   */
+  async #failAfterProbe (failure: ConnectionError): Promise<void> {
+    const probe = this.#probe = this.redial({ silenceMs: Math.min(this.#silenceMs, probeMsMax) })
+    probe.#isProbe = true
+    const reply = await probe.request(saslAuthenticate, 2, { authBytes: new Uint8Array() }).catch(() => undefined)
     this.#fail(
-      found?.isFinal === true
-        ? new AccessError(this.address, 'TLS_FAILED', found.text, cause)
-        : new ConnectionError(this.address, code, { node: this.#node, cause, advice: found?.text })
+      reply?.errorMessage?.startsWith(loginRequired) === true
+        ? new AccessError(this.address, 'SASL_AUTHENTICATION_FAILED', 'the broker requires a login (option sasl)')
+        : failure
     )
   }
 
@@ -393,6 +415,7 @@ export class Connection {
     this.#opened.reject(failure)
     this.#cancelCheck?.()
     this.#socket.destroy()
+    this.#probe?.close()
     this.#chunks = []
     for (const { reject } of [...this.#waiting.splice(0), ...this.#held.splice(0)]) reject(failure)
     if (connectionClosed.hasSubscribers) {

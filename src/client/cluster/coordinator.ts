@@ -32,7 +32,11 @@ export async function coordinatorOf (
     const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
     throw new BrokerError(found.errorCode, `the ${keyNames[kind]} ${shown(key)} has no coordinator${reason}`)
   }
-  check(found.errorCode, found.errorMessage, { group: [right, key], transactionalId: [right, key] })
+  check(found.errorCode, found.errorMessage, {
+    group: [right, key],
+    transactionalId: [right, key],
+    user: cluster.username
+  })
   return { id: found.nodeId, host: found.host, port: found.port }
 }
 

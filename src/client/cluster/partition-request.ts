@@ -43,7 +43,13 @@ export async function requestPartition<A extends AnyApi> (
         topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionResponse<A>> }>
       }
       const response = topics[0]!.partitions[0]!
-      checkTopic(topic.name, response.errorCode, response.errorMessage, rights[api.name] ?? 'Write')
+      checkTopic(
+        topic.name,
+        response.errorCode,
+        response.errorMessage,
+        rights[api.name] ?? 'Write',
+        router.cluster.username
+      )
       return response
     }, outage)
   } catch (error) {

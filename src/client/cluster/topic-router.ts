@@ -1,7 +1,7 @@
 /** Caches topic metadata, and routes requests to partition leaders. */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import { BrokerError, topicError } from '../errors/broker-error.ts'
+import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
@@ -47,6 +47,13 @@ export class TopicRouter {
       this.#inFlight.set(key, lookup)
     }
     return await lookup
+  }
+
+  /** Like {@link find}, for a caller that needs `operation` on the topic, which a denial then names. */
+  async findFor (operation: 'Read' | 'Write', name: string, create: boolean): Promise<KnownTopic> {
+    return await this.find(name, create).catch(error => {
+      throw lookupFailure(error, name, operation, this.cluster.username)
+    })
   }
 
   async #request (name: string, create: boolean): Promise<KnownTopic> {

@@ -144,7 +144,7 @@ export class ConsumerLoop {
   }
 
   async #findTopics (): Promise<void> {
-    for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.find(topic, true))
+    for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.findFor('Read', topic, true))
   }
 
   /** Consumes during one generation, and resolves when the member has to rejoin or stop. */

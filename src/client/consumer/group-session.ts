@@ -103,7 +103,10 @@ export class GroupSession {
       try {
         await coordinator.request(
           async connection =>
-            check((await connection.request(heartbeat, 4, request)).errorCode, null, { group: ['Read', groupId] }),
+            check((await connection.request(heartbeat, 4, request)).errorCode, null, {
+              group: ['Read', groupId],
+              user: this.#cluster.username
+            }),
           this.#cluster.responseTimeoutMs
         )
       } catch (error) {

@@ -105,7 +105,7 @@ export class DelayedWriter {
       let topic = this.#router.get(message.topic)
       // If the cached metadata lacks the partition, it may have been added since.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
-        topic = await this.#router.find(message.topic, true)
+        topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
       for (let round = 1;; round++) {
@@ -202,7 +202,9 @@ export class DelayedWriter {
     const { errorCode, errorMessage, badRecord, baseOffset } = (await requestExtension(connection, this.#api, request))
       .topics[0]!
       .partitions[0]!
-    const rejection = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage, 'Write')
+    const rejection = errorCode === 0
+      ? undefined
+      : topicError(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
     if (rejection !== undefined && badRecord < 0) throw rejection
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }

@@ -25,6 +25,8 @@ export interface Needs {
   readonly group?: Right
   readonly transactionalId?: Right
   readonly cluster?: string
+  /** The name with which the client logs in, if it has one. */
+  readonly user?: string | undefined
 }
 
 /** Returns a text such as `Write on topic "orders"`, or undefined unless the code denies one of these rights. */
@@ -48,10 +50,9 @@ function deniedRight (errorCode: number, { topic, tube, group, transactionalId, 
 /** Creates the error for a response. If the request was denied, the message names the missing right. */
 export function brokerError (errorCode: number, detail: string | null, needs: Needs): BrokerError {
   const right = deniedRight(errorCode, needs)
-  return new BrokerError(
-    errorCode,
-    right === undefined ? detail : `access denied: the client needs ${right}; see \`ringmq acl grant --help\``
-  )
+  if (right === undefined) return new BrokerError(errorCode, detail)
+  const user = needs.user === undefined ? '' : ` for its user ${shown(needs.user)}`
+  return new BrokerError(errorCode, `access denied: the client needs ${right}${user}; see \`ringmq acl grant --help\``)
 }
 
 /** Whether a broker denied a request because of its ACLs. */
@@ -68,10 +69,11 @@ export function topicError (
   topic: string,
   errorCode: number,
   detail: string | null = null,
-  operation?: string
+  operation?: string,
+  user?: string
 ): BrokerError {
   if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined) {
-    return brokerError(errorCode, detail, { topic: [operation, topic] })
+    return brokerError(errorCode, detail, { topic: [operation, topic], user })
   }
   const { message } = new BrokerError(errorCode, detail)
   const isNamed = detail !== null &&
@@ -80,8 +82,19 @@ export function topicError (
 }
 
 /** Like {@link check}, for a response about one topic. See {@link topicError}. */
-export function checkTopic (topic: string, errorCode: number, detail: string | null = null, operation?: string): void {
-  if (errorCode !== ErrorCode.NONE) throw topicError(topic, errorCode, detail, operation)
+export function checkTopic (
+  topic: string,
+  errorCode: number,
+  detail: string | null = null,
+  operation?: string,
+  user?: string
+): void {
+  if (errorCode !== ErrorCode.NONE) throw topicError(topic, errorCode, detail, operation, user)
+}
+
+/** Any right on a topic allows its lookup. This replaces that denial with one that names the right the caller needs. */
+export function lookupFailure (error: unknown, topic: string, operation: string, user: string | undefined): unknown {
+  return isDenial(error) ? topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, operation, user) : error
 }
 
 /** @throws BrokerError  unless the error code is NONE */

@@ -55,7 +55,7 @@ export type RingMQErrorCode =
  * | `ECONNREFUSED` and other system codes | the connection failed |
  * | `TLS_FAILED` | the TLS handshake failed, for example because a certificate is not trusted or has expired |
  * | `TLS_REQUIRED` | the broker accepts only TLS, and the option `tls` is not set |
- * | `SASL_AUTHENTICATION_FAILED` | the broker rejected the user name, password or token |
+ * | `SASL_AUTHENTICATION_FAILED` | the broker rejected the user name, password or token, or `sasl` is missing |
  * | `UNSUPPORTED_SASL_MECHANISM` | the broker does not offer the mechanism, or takes no logins at this address |
  * | `CREDENTIAL_UNAVAILABLE` | the function for the password or token threw the `cause`, or did not return in time |
  * | `TOPIC_AUTHORIZATION_FAILED` and similar codes | the client lacks a right, which the message names |

@@ -251,7 +251,10 @@ export class JobClient {
       .then(async connection => await requestExtension(connection, explainAccess, question, securityFeature))
       .catch(() => undefined)
     if (answer?.isEnforced === true && !answer.isAllowed) {
-      throw brokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, { tube: [right, tube] })
+      throw brokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, {
+        tube: [right, tube],
+        user: this.#cluster.username
+      })
     }
   }
 
@@ -323,7 +326,7 @@ export class JobClient {
             check(
               errorCode,
               errorMessage ?? (isUnknown ? unknownOutcome : null),
-              tube === undefined ? {} : { tube: [right, tube] }
+              tube === undefined ? {} : { tube: [right, tube], user: this.#cluster.username }
             )
           }
           take?.(response)

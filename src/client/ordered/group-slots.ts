@@ -111,14 +111,15 @@ export class GroupSlots {
     let isAgain = false
     return await retrying(cluster.timeoutMs, async inTime => {
       // A retry refreshes the topic id, because the topic may have been recreated.
-      const { id } = (isAgain ? undefined : this.#router.get(name)) ?? await inTime(this.#router.find(name, true))
+      const { id } = (isAgain ? undefined : this.#router.get(name)) ??
+        await inTime(this.#router.findFor('Write', name, true))
       isAgain = true
       const connection = await inTime(cluster.any())
       const request = { topicId: id.replaceAll('-', ''), slots }
       const { errorCode, errorMessage, partitions } = await inTime(
         requestExtension(connection, orderedSlots, request, orderedMessages)
       )
-      checkTopic(name, errorCode, errorMessage, 'Write')
+      checkTopic(name, errorCode, errorMessage, 'Write', this.#router.cluster.username)
       return { id, partitions }
     })
   }

@@ -183,7 +183,9 @@ export class MessageWriter {
     if (known !== undefined) return known
     const names = new Set(messages.map(({ topic }) => topic))
     const topics = new Map(
-      await Promise.all(Array.from(names, async name => [name, await this.#router.find(name, true)] as const))
+      await Promise.all(
+        Array.from(names, async name => [name, await this.#router.findFor('Write', name, true)] as const)
+      )
     )
     const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
     if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)

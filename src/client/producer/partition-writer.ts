@@ -291,7 +291,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = splitIndex(errorCode, recordErrors, builder.count)
-    checkTopic(topic, errorCode, errorMessage, 'Write')
+    checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
     onDuplicates?.(duplicateCount)
     return baseOffset
   }

@@ -13,6 +13,7 @@ import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter } from './partition-writer.ts'
 import type { Compression } from './producer-options.ts'
 import { type KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import { lookupFailure } from '../errors/broker-error.ts'
 
 export interface TopicWriterOptions {
   readonly topic: string
@@ -84,7 +85,9 @@ export class TopicWriter {
    * @throws RangeError  if the topic lacks the requested partition
    */
   static async open (cluster: Cluster, options: TopicWriterOptions): Promise<TopicWriter> {
-    const topic = await cluster.topic(options.topic, true)
+    const topic = await cluster.topic(options.topic, true).catch(error => {
+      throw lookupFailure(error, options.topic, 'Write', cluster.username)
+    })
     if (options.partition !== undefined && options.partition >= topic.partitions.length) {
       throw new RangeError(
         `topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${options.partition}`

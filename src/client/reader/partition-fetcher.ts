@@ -405,7 +405,7 @@ export class PartitionFetcher {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
-      const error = brokerError(errorCode, null, { topic: ['Read', source.topic] })
+      const error = brokerError(errorCode, null, { topic: ['Read', source.topic], user: this.#cluster.username })
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }

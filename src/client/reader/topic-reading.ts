@@ -52,7 +52,7 @@ export class TopicReading {
   /** @throws RingMQError  if the topic or a partition does not exist */
   static async begin (router: TopicRouter, admission: Admission, options: TopicReadingOptions): Promise<TopicReading> {
     const reading = new TopicReading(router, admission, options)
-    const known = (await router.find(options.topic, false)).partitions.map(({ index }) => index)
+    const known = (await router.findFor('Read', options.topic, false)).partitions.map(({ index }) => index)
     const { partitions = known } = options
     const unknown = partitions.find(partition => !known.includes(partition))
     if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
@@ -153,7 +153,7 @@ export class TopicReading {
       const bytes = await this.#router.requestLeader(topic, partition, true, async connection => {
         const { errorCode, records } = await fetchPartition(connection, topic, { partition, offset }, limits)
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
-        check(errorCode, null, { topic: ['Read', topic] })
+        check(errorCode, null, { topic: ['Read', topic], user: this.#router.cluster.username })
         return records
       })
       const messages = Array.from(

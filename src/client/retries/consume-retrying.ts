@@ -1,6 +1,8 @@
 /** Wires up the components of a retrying consumer. */
+import { ErrorCode, type ErrorName } from '../../base/domain/error-code.ts'
 import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
 import type { RunSignals } from '../runs.ts'
+import { BrokerError, isDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
@@ -40,7 +42,9 @@ export async function consumeRetrying (
       },
       loop.onError,
       signals.stop
-    ),
+    ).catch(error => {
+      throw withRole(error)
+    }),
     signals.stop
   )
   if (writer === undefined) return
@@ -60,6 +64,13 @@ export async function consumeRetrying (
     reading => new RetryingWork(reading, shared),
     signals
   )
+}
+
+/** A retrying consumer needs many rights, which an operator would otherwise learn one denial at a time. */
+function withRole (error: unknown): unknown {
+  if (!isDenial(error)) return error
+  const message = `${error.message}. The role retrying-consumer has all rights that this consumer needs`
+  return new BrokerError(ErrorCode[error.code as ErrorName], message)
 }
 
 async function writerOf (

@@ -39,7 +39,7 @@ type Settings = Readonly<Record<string, string>>
 
 /** Creates or checks both topics. @throws RingMQError  INVALID_CONFIG if one of them exists for another purpose */
 export async function openRetryTopics (router: TopicRouter, names: RetryNames): Promise<void> {
-  const origin = await router.find(names.topic, true)
+  const origin = await router.findFor('Read', names.topic, true)
   const shared = {
     'ringmq.retry.of': retryOf(names),
     [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax))

@@ -27,6 +27,10 @@ export class ClientSecurity {
     return this.#security.tls !== undefined || this.#credentials !== undefined
   }
 
+  get hasOnlyTls (): boolean {
+    return this.#security.tls !== undefined && this.#credentials === undefined
+  }
+
   /** Starts a TLS connection, or returns undefined if the client does not use TLS. */
   connectTls ({ host, port }: HostPort): Socket | undefined {
     const { tls } = this.#security

@@ -43,6 +43,7 @@ export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagn
   return undefined
 }
 
+const adminOnly = 'admits only admin because it has not reached a majority of the brokers since its start'
 const hangUps: ReadonlySet<string> = new Set(['ENDED', 'ECONNRESET', 'EPIPE'])
 
 /**
@@ -57,12 +58,15 @@ export function hangUpAdvice ({ tls, login }: Security, step: Step, code: string
     }`,
     isFinal: false
   })
-  const certificate = tls?.cert !== undefined || tls?.pfx !== undefined
-    ? 'rejects the client certificate'
-    : 'requires a client certificate'
+  const hasCertificate = tls?.cert !== undefined || tls?.pfx !== undefined
+  const certificate = hasCertificate ? 'rejects the client certificate' : 'requires a client certificate'
   if (step === 'connecting') return advice('during the TLS handshake', ['does not use TLS on this port', certificate])
   const transport = tls === undefined ? 'requires TLS (option tls)' : certificate
   return step === 'logging-in'
-    ? advice('during the login', ['takes no logins on this port', transport])
-    : advice('before its first response', [login === undefined && 'requires a login (option sasl)', transport])
+    ? advice('during the login', [adminOnly, 'takes no logins on this port', transport])
+    : advice('before its first response', [
+      login === undefined && 'requires a login (option sasl)',
+      transport,
+      hasCertificate && adminOnly
+    ])
 }

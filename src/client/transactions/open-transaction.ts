@@ -228,7 +228,7 @@ export class OpenTransaction implements Transaction {
         attempts++
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
         if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) check(errorCode, null, this.#session.needs)
-        checkTopic(topic, errorCode, errorMessage, 'Write')
+        checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
         return baseOffset
       })
       this.#stored ??= { topic, partition, offset: baseOffset }
@@ -244,7 +244,7 @@ export class OpenTransaction implements Transaction {
 
 async function takesDelays (router: TopicRouter, topic: string): Promise<boolean> {
   const { cluster } = router
-  if (router.get(topic) === undefined) await router.find(topic, true)
+  if (router.get(topic) === undefined) await router.findFor('Write', topic, true)
   const settings = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topicSettings(topic)))
   return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
 }

@@ -125,7 +125,7 @@ export class TransactionSession {
 
   /** The right that every request of a transaction needs. */
   get needs (): Needs {
-    return { transactionalId: ['Write', this.transactionalId] }
+    return { transactionalId: ['Write', this.transactionalId], user: this.#cluster.username }
   }
 
   /** Returns the identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */

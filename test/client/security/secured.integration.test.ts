@@ -26,6 +26,14 @@ tokenCases(t, stage, async exp => await issuer.token('reporter', { exp }))
 adminCases(t, stage)
 roleCases(t, stage)
 
+t.test('a missing login is not retried', async t => {
+  await t.rejects(stage.connect(t, { tls: { ca: folder.ca } }).admin().listTopics(), {
+    code: 'SASL_AUTHENTICATION_FAILED',
+    canRetry: false,
+    message: 'requires a login'
+  })
+})
+
 t.test('producer: sends ordered messages, and sends, changes and cancels delayed ones', async t => {
   await stage.addTopic('reminders', [], delays)
   const client = await stage.as(t, 'planner', 'producer', { topic: ['reminders'] })
@@ -91,6 +99,7 @@ t.test('retrying-consumer and redrive: a failed message survives revoked rights'
 
   let revoked = await stage.revoke('sender', { resourceType: 'TransactionalId' })
   await t.rejects(run(), denial('Write', 'transactional id', 'sender/'), 'it does not go on without transactions')
+  await t.rejects(run(), /for its user "sender".*role retrying-consumer/)
   await stage.allow(revoked)
 
   revoked = await stage.revoke('sender', { resourceName: 'mails.sender.dlq', operation: 'Write' })

@@ -33,9 +33,10 @@ export class Stage {
     const closed = watchConnections(t, 'close')
     const client = this.connect(t, options)
     client.admin().listTopics().catch(() => {})
-    await until(() => closed.length > 0)
+    const failure = (): unknown => closed.find(({ error }) => error !== undefined)?.error
+    await until(() => failure() !== undefined)
     await client.close({ timeout: 0 })
-    return closed[0]!.error
+    return failure()
   }
 
   /** Creates a user without rights. @returns the options with which it logs in */

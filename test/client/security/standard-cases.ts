@@ -45,7 +45,7 @@ export function loginCases (t: Test, stage: Stage): void {
       message: /other\.example.*connect by a name that the certificate lists/
     })
     t.match(await failure({ sasl }), { code: 'TLS_REQUIRED', canRetry: false })
-    t.match(await stage.firstFailure(t, { tls }), { canRetry: true, message: /requires a login \(option sasl\)/ })
+    t.match(await stage.firstFailure(t, { tls }), { message: /requires a login \(option sasl\)/ })
   })
 
   t.test('connections log in again before their sessions end, and keep the order of messages', async t => {
@@ -178,7 +178,7 @@ export function roleCases (t: Test, stage: Stage): void {
       await producer.transaction(async tx => await tx.send({ topic: 'orders', value }))
     await send('1')
     await transact('2')
-    await t.rejects(send('x', 'foreign'), denial('Read, Write or Describe', 'topic', 'foreign'))
+    await t.rejects(send('x', 'foreign'), denial('Write', 'topic', 'foreign" for its user "shop'))
     await t.rejects(send('x', 'missing'), { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: 'there is no topic missing' })
     await t.rejects(stage.read('orders', 1, client), denial('Read', 'topic', 'orders'))
 

@@ -18,6 +18,7 @@ import { saslHandshake } from '../../../protocol/apis/sasl-handshake.ts'
 import { lengthBytes, readRequest, readRequestHeader } from '../../../protocol/frame.ts'
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
 import { Reader } from '../../../protocol/reader.ts'
+import { loginRequired } from '../../../sasl/mechanisms.ts'
 import { adminPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Accepted, Conversation, Logins, SaslStep } from '../../login/logins.ts'
@@ -136,7 +137,8 @@ export class SaslLogin implements SessionLogin {
     this.#parts.metrics.add(metrics.requests, 1, apiIndex(apiKey))
     if (api === saslHandshake) return this.#handshake(exchange, request.mechanism)
     if (this.#conversation !== undefined) return this.#check(request.authBytes, step => this.#respond(exchange, step))
-    const errorMessage = 'SaslAuthenticate must follow SaslHandshake'
+    const mustLogIn = this.#implied === undefined && !this.#isLoggedIn
+    const errorMessage = `${mustLogIn ? `${loginRequired}; ` : ''}SaslAuthenticate must follow SaslHandshake`
     exchange.respond({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage, authBytes: noBytes })
     return this.#close(errorMessage)
   }
