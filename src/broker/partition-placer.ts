@@ -11,6 +11,7 @@ import type { Effect, Post } from '../base/effect.ts'
 import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { partitionName, type ReactorSpec } from './actor-specs.ts'
+import { stoppedBeforeStart } from '../runtime/actor-lifecycle.ts'
 import type { Placer } from '../runtime/program.ts'
 
 /**
@@ -65,7 +66,8 @@ export function partitionPlacer (placer: Placer, logger: Logger, files: {
           actors
         })
       } catch (error) {
-        logger.error({ topicId, error }, 'cannot start partitions')
+        // The broker was stopped while its partitions were still opening. An error loses its class between threads.
+        if (!String(error).includes(stoppedBeforeStart)) logger.error({ topicId, error }, 'cannot start partitions')
         post<PlacementFailed>({
           kind: 'placement-failed',
           topicId,

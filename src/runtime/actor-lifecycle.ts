@@ -12,6 +12,8 @@ import type { SystemLimits } from './system-options.ts'
 
 /** The maximum number of actors that close concurrently when the thread shuts down. */
 const closingMax = 64
+/** The message of the error with which a start fails if the actor is stopped meanwhile. */
+export const stoppedBeforeStart = 'actor was stopped before it ran'
 
 /** The parts of the actor system that the lifecycle uses. */
 export interface LifecycleHost {
@@ -209,7 +211,7 @@ export class ActorLifecycle {
     const version = leaving?.version ?? versionOf(placement.set(cell.self, thread, state))
     this.#host.forget(cell, version, reason)
     if (state === ActorState.dead && cell.onStarted !== undefined) {
-      cell.onStarted(new Error('actor was stopped before it ran'))
+      cell.onStarted(new Error(stoppedBeforeStart))
       cell.onStarted = undefined
     }
   }

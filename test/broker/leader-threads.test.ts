@@ -6,6 +6,7 @@ import type { TopicId } from '../../src/base/domain/ids.ts'
 import type { Logger } from '../../src/base/logging/logger.ts'
 import { partitionName } from '../../src/broker/actor-specs.ts'
 import { partitionPlacer } from '../../src/broker/partition-placer.ts'
+import { stoppedBeforeStart } from '../../src/runtime/actor-lifecycle.ts'
 import type { Placer } from '../../src/runtime/program.ts'
 import { Supervisor } from '../../src/runtime/supervisor.ts'
 
@@ -42,4 +43,16 @@ t.test('each of three threads gets a third of the partitions that one of three b
     supervisor.threadOf(partitionName(topicId, partition))
   )
   t.strictSame(threads.sort(), [0, 0, 0, 1, 1, 1, 2, 2, 2])
+})
+
+t.test('a stop while partitions are opening is not logged as an error', async t => {
+  const logged: unknown[] = []
+  const logger = { error: ({ error }: { error: Error }) => logged.push(error.message) } as unknown as Logger
+  for (const message of [stoppedBeforeStart, 'no disk']) {
+    const placer = { place: async () => await Promise.reject(new Error(message)) } as unknown as Placer
+    const { place } = partitionPlacer(placer, logger, { exists: async () => true, remove: async () => {} })
+    const specs = [{ partition: 0, voters: [1] }] as unknown as PartitionSpec[]
+    await new Promise(resolve => place('a'.repeat(32) as TopicId, specs).run(resolve))
+  }
+  t.same(logged, ['no disk'])
 })
