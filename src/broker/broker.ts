@@ -99,6 +99,8 @@ export interface Broker {
   readonly clusterId: string
   /** The number of threads that the broker uses. */
   readonly threads: number
+  /** Whether the broker admits only `admin`, because it has not reached the controller since its start. */
+  readonly isAdminOnly: boolean
   /** The broker's wall clock, which tests can advance. */
   readonly clock: BrokerClock
   /**
@@ -190,7 +192,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
-    const servesJobs = new MetricRow(words, 1).at(metrics.jobListeners) > 0
+    const firstThread = new MetricRow(words, 1)
+    const servesJobs = firstThread.at(metrics.jobListeners) > 0
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)
     const { address, port, threadPorts } = bound[0]!
     let closing: Promise<void> | undefined
@@ -203,6 +206,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       listeners: bound,
       clusterId: broker.clusterId,
       threads,
+      get isAdminOnly () {
+        return firstThread.at(metrics.adminOnly) > 0
+      },
       clock: brokerClock(clock, local),
       close: () => {
         closing ??= (async () => {
@@ -241,6 +247,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       threads,
       tookMs: Math.round(systemClock.monotonicMs() - startMs)
     }, 'RingMQ is ready')
+    if (running.isAdminOnly) log.logger.warn({}, 'only admin can log in until a majority of the brokers is reachable')
     return running
   } catch (error) {
     stopped.abort(error)

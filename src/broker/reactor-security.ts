@@ -2,7 +2,7 @@
  * The security services of one reactor thread: the audit log, rights, logins and quotas. A reactor loads this module
  * only if security is not off, so that other brokers spend no memory on it.
  */
-import type { MetricRow } from '../base/metrics/metrics.ts'
+import { MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { admit, type Admit } from '../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../net/gateway/gateway.ts'
 import { Quotas } from '../net/gateway/quotas.ts'
@@ -39,10 +39,13 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
   const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
+  // The threads' values are summed, so only the first thread reports the state.
+  const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
   return {
     audit,
     openRights: source => {
-      const security = new SecurityCache(source)
+      row?.set(metrics.adminOnly, 1)
+      const security = new SecurityCache(source, () => row?.set(metrics.adminOnly, 0))
       return { security, rights: new Rights(policy, security, audit) }
     },
     secure: (gateway, metrics, requestMemoryBytes) => {

@@ -8,10 +8,12 @@ import { subjectOf } from '../net/tls/subject.ts'
 import { scramMechanisms } from '../sasl/mechanisms.ts'
 import { parseVerifier } from '../sasl/scram-keys.ts'
 import type { CertificateSummary, TlsFiles } from '../security/security-files.ts'
+import { issuerOf, nextUpdateMs } from './x509-fields.ts'
 
 const fileBytesMax = 16 * 1024 * 1024
 const secretBytes = 32
 const secretsMax = 2
+const secretNames = ['key.pem', 'cluster.secret', 'admin.scram']
 
 /** Returns a file's text without a byte order mark or carriage returns, or undefined if it does not exist. */
 export async function readText (dir: string, name: string): Promise<string | undefined> {
@@ -27,7 +29,28 @@ export async function readText (dir: string, name: string): Promise<string | und
   }
 }
 
-export type Identity = Pick<TlsFiles, 'cert' | 'key' | 'certificates'> & { readonly validFromMs: number }
+/** @throws Error  `dir` is not a broker's security folder at all */
+export async function checkFolder (dir: string): Promise<void> {
+  const remedy = 'security.dir must be the folder DIR/broker of "ringmq security init DIR HOST"'
+  const isAbsent = async (name: string): Promise<boolean> =>
+    await stat(join(dir, name)).then(() => false, ({ code }: NodeJS.ErrnoException) => code === 'ENOENT')
+  if (await isAbsent('.')) throw new Error(`the folder does not exist; ${remedy}`)
+  const absences = await Promise.all(['cert.pem', ...secretNames].map(isAbsent))
+  if (absences.every(Boolean)) throw new Error(`the folder has none of a broker's files; ${remedy}`)
+}
+
+/** Returns the secret files that every user of the machine may read. Windows has no such mode. */
+export async function exposedSecrets (dir: string): Promise<string[]> {
+  if (process.platform === 'win32') return []
+  const files = await Promise.all(secretNames.map(async name => await stat(join(dir, name)).catch(() => undefined)))
+  return secretNames.filter((_, index) => ((files[index]?.mode ?? 0) & 0o004) !== 0)
+}
+
+export interface Identity extends Pick<TlsFiles, 'cert' | 'key' | 'certificates'> {
+  /** The broker's own certificate. */
+  readonly leaf: X509Certificate
+  readonly issuer: string
+}
 
 /** Checks the texts of `cert.pem` and `key.pem`. */
 export function parseIdentity (certText: string | undefined, keyText: string | undefined): Identity {
@@ -38,7 +61,7 @@ export function parseIdentity (certText: string | undefined, keyText: string | u
     throw new Error('key.pem is not the key of the first certificate in cert.pem; replace both files together')
   }
   attempt('cert.pem cannot be used for TLS', () => createSecureContext(serverOptions({ cert, key, ca: [], crl: [] })))
-  return { cert, key, certificates: summarize('cert.pem', chain), validFromMs: chain[0]!.validFromDate.getTime() }
+  return { cert, key, certificates: summarize('cert.pem', chain), leaf: chain[0]!, issuer: issuerOf(chain[0]!) }
 }
 
 export type Trust = Pick<TlsFiles, 'ca' | 'crl' | 'certificates'>
@@ -49,7 +72,10 @@ export function parseTrust (caText: string | undefined, crlText: string | undefi
   const crl = crlText === undefined ? [] : blocksOf('crl.pem', crlText, 'X509 CRL')
   const certificates = summarize('ca.pem', certificatesOf('ca.pem', ca))
   attempt('crl.pem has a damaged revocation list', () => createSecureContext({ ca, crl }))
-  return { ca, crl, certificates }
+  const lists = crl.map(nextUpdateMs).flatMap((expiresAtMs, index) =>
+    expiresAtMs === undefined ? [] : [{ file: 'crl.pem', subject: `list ${index + 1}`, serial: '', expiresAtMs }]
+  )
+  return { ca, crl, certificates: [...certificates, ...lists] }
 }
 
 /** Checks the text of `cluster.secret`. */
@@ -83,7 +109,7 @@ export function parseAdminVerifiers (text: string | undefined): string[] {
 
 function present (name: string, text: string | undefined): string {
   if (text !== undefined) return text
-  throw new Error(`${name} is missing; security.dir must be the folder DIR/broker of "ringmq security init DIR HOST"`)
+  throw new Error(`${name} is missing; copy it from the folder DIR/broker that "ringmq security init" wrote`)
 }
 
 const linesOf = (text: string): string[] => text.split('\n').map(line => line.trim()).filter(line => line !== '')
@@ -105,6 +131,7 @@ const summarize = (file: string, certificates: readonly X509Certificate[]): Cert
   certificates.map(certificate => ({
     file,
     subject: subjectOf(certificate),
+    serial: certificate.serialNumber,
     expiresAtMs: certificate.validToDate.getTime()
   }))
 

@@ -4,13 +4,17 @@
  * back the others: a broken certificate must not delay a revocation.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { checkServerIdentity } from 'node:tls'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { listenersOf } from '../base/config/listeners.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { SecurityFiles } from '../security/security-files.ts'
+import { advertisedAddresses } from './listener-ports.ts'
 import {
+  checkFolder,
+  exposedSecrets,
   type Identity,
   parseAdminVerifiers,
   parseIdentity,
@@ -51,6 +55,10 @@ export class SecurityFilesWatch {
   readonly #dir: string
   readonly #parts: Required<WatchParts>
   readonly #groups: Group[] = []
+  /** The hosts that TLS clients are told to connect to. */
+  readonly #hosts: ReadonlySet<string>
+  /** The secret files that were readable by everybody in the last round. */
+  #exposed: readonly string[] = []
   #identity: Identity | undefined
   #trust: Trust | undefined
   #warnedAtMs = -Infinity
@@ -59,6 +67,10 @@ export class SecurityFilesWatch {
     this.#dir = config.securityDir
     this.#parts = { clock: systemClock, ...parts }
     const listeners = listenersOf(config).filter(({ tls }) => tls !== 'off')
+    this.#hosts = new Set(
+      listeners.filter(({ protocol }) => protocol === 'kafka')
+        .map(config => advertisedAddresses({ config, port: 0, threadPorts: [], isOptional: false }).host)
+    )
     const needsTrust = listeners.some(({ certificate }) => certificate)
     if (listeners.length > 0) {
       this.#groups.push(
@@ -81,10 +93,12 @@ export class SecurityFilesWatch {
   static async start (config: BrokerConfig, parts: WatchParts): Promise<SecurityFilesWatch> {
     const watch = new SecurityFilesWatch(config, parts)
     try {
+      if (watch.#groups.length > 0) await checkFolder(config.securityDir)
       for (const group of watch.#groups) group.apply(group.texts = await watch.#read(group))
     } catch (error) {
       throw new Error(`security.dir ${config.securityDir}: ${(error as Error).message}`)
     }
+    await watch.#warnOfModes()
     watch.#report()
     watch.#poll().catch(() => {})
     return watch
@@ -104,7 +118,8 @@ export class SecurityFilesWatch {
         group.problem = message
       }
     }
-    this.#report()
+    await this.#warnOfModes()
+    if (!this.#parts.signal.aborted) this.#report()
   }
 
   /** Waits after each round, so that rounds do not pile up on a mount that hangs. Rejects when the signal aborts. */
@@ -132,11 +147,41 @@ export class SecurityFilesWatch {
   /** At the start an expired certificate is accepted, because the broker can still replicate without one. */
   #setIdentity (identity: Identity): void {
     const now = this.#parts.clock.wallMs()
-    if (this.#identity !== undefined && (now < identity.validFromMs || now > expiryOf(identity))) {
+    // Only the first certificate counts: a chain may include an expired one that clients do not need.
+    const { validFromDate, validToDate } = identity.leaf
+    if (this.#identity !== undefined && (now < validFromDate.getTime() || now > validToDate.getTime())) {
       throw new Error('a certificate in cert.pem has expired or is not valid yet; check its dates and the clock')
     }
+    this.#warnOfRejections(identity)
     this.#identity = identity
     this.#publishTls()
+  }
+
+  /** These are only warnings, because the broker cannot know which names and authorities its clients accept. */
+  #warnOfRejections ({ leaf, issuer }: Identity): void {
+    const warn = (text: string): void => this.#parts.logger.warn({ path: this.#dir }, text)
+    for (const host of this.#hosts) {
+      if (checkServerIdentity(host, leaf.toLegacyObject()) === undefined) continue
+      warn(
+        `cert.pem does not cover the advertised address ${host}, so clients will reject it; ` +
+          `run "ringmq security renew DIR ${host}", or advertise a host that it covers`
+      )
+    }
+    if (this.#identity !== undefined && this.#identity.issuer !== issuer) {
+      warn('the new cert.pem has another issuer; clients that trust only the previous one will reject it')
+    }
+  }
+
+  /** This is only a warning, because Kubernetes mounts secrets with mode 0644 by default. */
+  async #warnOfModes (): Promise<void> {
+    const exposed = await exposedSecrets(this.#dir)
+    if (exposed.some(name => !this.#exposed.includes(name))) {
+      this.#parts.logger.warn(
+        { path: this.#dir },
+        `the mode of ${exposed.join(', ')} lets every user read secrets; run chmod 600, or set the mount's defaultMode`
+      )
+    }
+    this.#exposed = exposed
   }
 
   #setTrust (trust: Trust): void {
@@ -154,20 +199,20 @@ export class SecurityFilesWatch {
 
   #report (): void {
     const { logger, metrics: row, clock } = this.#parts
-    row.set(metrics.securityFilesInvalid, this.#groups.filter(({ problem }) => problem !== undefined).length)
-    if (this.#identity === undefined) return
-    const [now, expiresAtMs] = [clock.wallMs(), expiryOf(this.#identity)]
+    const problems = this.#groups.flatMap(({ problem }) => problem ?? [])
+    this.files.update({ problems })
+    row.set(metrics.securityFilesInvalid, problems.length)
+    const [first] = this.files.current.tls?.certificates.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs) ?? []
+    if (first === undefined) return
+    const [now, { file, subject, expiresAtMs }] = [clock.wallMs(), first]
     row.set(metrics.certificateExpiry, expiresAtMs / 1000)
     if (expiresAtMs - now > expiryWarningMs || now - this.#warnedAtMs < dayMs) return
     this.#warnedAtMs = now
     logger.warn(
       { path: this.#dir, expires: new Date(expiresAtMs).toISOString() },
-      `the certificate in cert.pem ${now > expiresAtMs ? 'has expired' : 'expires soon'}; ` +
-        'replace cert.pem and key.pem, which needs no restart'
+      `${file} (${subject}) ${now > expiresAtMs ? 'has expired' : 'expires soon'}; replace it, which needs no restart`
     )
   }
 }
 
 const isSame = (a: Texts, b: Texts): boolean => a.every((text, index) => text === b[index])
-/** Only the first certificate counts: a chain may include an expired one that clients do not need. */
-const expiryOf = ({ certificates }: Identity): number => certificates[0]!.expiresAtMs

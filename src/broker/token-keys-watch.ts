@@ -131,5 +131,6 @@ function keySetOf (body: string): string {
   if (!Array.isArray(keys) || !keys.every(key => typeof (key as { kty?: unknown } | null)?.kty === 'string')) {
     throw new Error('the response is not a JSON Web Key Set')
   }
+  if (keys.length === 0) throw new Error('the key set is empty')
   return JSON.stringify({ keys })
 }

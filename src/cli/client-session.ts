@@ -98,7 +98,7 @@ export function readConfigFile (path: string): ConfigFile {
 }
 
 export interface Session {
-  readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile'>
+  readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile' | 'defaultBrokers'>
   readonly cluster: Cluster
   /** Those with which `cluster` connects. */
   readonly credentials: Credentials
@@ -163,7 +163,8 @@ export async function withSession (
     ...loaded.config,
     brokerAddrs: target.brokers,
     targetFlags: target.flags,
-    profile: target.profile?.label
+    profile: target.profile?.label,
+    defaultBrokers: target.skipped?.brokers
   }
   const credentials = await credentialsOf(target.profile)
   const brokers = config.brokerAddrs.map(parseBroker)
@@ -190,9 +191,12 @@ function namedBrokers ({ broker }: ClientFlags, { config, given }: LoadedClientC
   return { list, from: process.env[brokerVariable] ? 'variable' : given.has('brokerAddrs') ? 'file' : 'default' }
 }
 
-export const placeOf = ({ brokerAddrs, topic, timeoutMs, targetFlags, profile }: Session['config']): FailurePlace => ({
+export const placeOf = (
+  { brokerAddrs, topic, timeoutMs, targetFlags, profile, defaultBrokers }: Session['config']
+): FailurePlace => ({
   targetFlags,
   profile,
+  defaultBrokers,
   brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))),
   topic,
   timeoutMs

@@ -49,6 +49,8 @@ export class CliError extends Error {
 export interface FailurePlace extends TargetFlags {
   /** Names the command's profile, if it has one. */
   readonly profile?: string | undefined
+  /** The brokers of the profile `default`, if it was skipped because the command names others. */
+  readonly defaultBrokers?: readonly string[] | undefined
   readonly brokers: readonly string[]
   readonly topic: string
   readonly timeoutMs: number
@@ -95,15 +97,21 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
   }
   if (place !== undefined && error instanceof BrokerError) return describeRejection(error, place)
   if (place !== undefined && error instanceof ConnectionError) return describeConnection(error, place)
-  if (place !== undefined && error instanceof AccessError) return `${error.message}; ${profileAdvice(place)}`
+  if (place !== undefined && error instanceof AccessError) {
+    const text = error.code === 'TLS_REQUIRED' ? `${error.address}: the broker requires TLS` : error.message
+    return `${text}; ${profileAdvice(place)}`
+  }
   return error instanceof Error ? error.message : String(error)
 }
 
 /** The SDK's messages name its options, whose values the command line takes from a profile. */
-const profileAdvice = ({ profile }: FailurePlace): string =>
-  profile === undefined
-    ? 'a secured broker needs --profile or --command-config'
-    : `the settings for TLS and the login are those of ${profile}`
+function profileAdvice ({ profile, defaultBrokers }: FailurePlace): string {
+  if (profile !== undefined) return `the settings for TLS and the login are those of ${profile}`
+  const skipped = defaultBrokers === undefined
+    ? ''
+    : `; profile default was not used, because it is for ${defaultBrokers.join(', ')}`
+  return `a secured broker needs --profile or --command-config${skipped}`
+}
 
 const connectionAdvice: Readonly<Record<string, string>> = {
   ECONNREFUSED: `nothing listens there; start a broker with: ${

@@ -3,10 +3,13 @@
  * each reactor thread keeps a copy.
  */
 
+/** Describes a certificate or a revocation list. */
 export interface CertificateSummary {
   /** The name of the file, such as `cert.pem`. */
   readonly file: string
   readonly subject: string
+  /** Hexadecimal, as `openssl x509 -serial` prints it; empty for a revocation list. */
+  readonly serial: string
   readonly expiresAtMs: number
 }
 
@@ -19,7 +22,7 @@ export interface TlsFiles {
   readonly ca: readonly string[]
   /** The revocation lists of those authorities, one list for each element. */
   readonly crl: readonly string[]
-  /** The certificates of `cert` and `ca`, for status reports. */
+  /** The contents of `cert`, `ca` and `crl` in this order, for status reports. */
   readonly certificates: readonly CertificateSummary[]
 }
 
@@ -30,6 +33,8 @@ export interface FileContents {
   readonly clusterSecrets?: readonly Uint8Array[] | undefined
   /** The SCRAM verifiers of `admin`, one RFC 5803 line for each mechanism. */
   readonly adminVerifiers?: readonly string[] | undefined
+  /** The cause and the remedy for each changed file that is invalid, and therefore not in use. */
+  readonly problems?: readonly string[] | undefined
   /** The identity provider's JSON Web Key Set, as JSON text. */
   readonly jwks?: string | undefined
   /** The wall-clock time at which the request for `jwks` began. */

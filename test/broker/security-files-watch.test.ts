@@ -1,11 +1,12 @@
 /** Reading and reloading the files in `security.dir`. */
-import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { ManualClock } from '../../src/base/clock.ts'
 import { brokerConfig } from '../../src/base/config/config.ts'
 import { metrics } from '../../src/base/metrics/metrics.ts'
 import { SecurityFilesWatch } from '../../src/broker/security-files-watch.ts'
+import { nextUpdateMs } from '../../src/broker/x509-fields.ts'
 import { dayMs } from '../../src/cli/security/authority.ts'
 import { tlsParts } from '../net/tls/parts.ts'
 import { selfSigned } from '../net/tls/self-signed.ts'
@@ -26,7 +27,7 @@ function mount (t: Test, texts: Texts, settings: Parameters<typeof brokerConfig>
     current = { ...current, ...changes }
     mkdirSync(join(dir, `${++version}`))
     for (const [name, text] of Object.entries(current)) {
-      if (text !== undefined) writeFileSync(join(dir, `${version}`, name), text)
+      if (text !== undefined) writeFileSync(join(dir, `${version}`, name), text, { mode: 0o600 })
     }
     symlinkSync(`${version}`, join(dir, 'next'))
     renameSync(join(dir, 'next'), join(dir, 'data'))
@@ -38,7 +39,7 @@ function mount (t: Test, texts: Texts, settings: Parameters<typeof brokerConfig>
   t.teardown(() => stop.abort())
   const parts = { ...tlsParts(), clock: new ManualClock(), signal: stop.signal }
   const config = brokerConfig({ securityMode: 'on', securityDir: dir, ...settings })
-  return { ...parts, write, start: async () => await SecurityFilesWatch.start(config, parts) }
+  return { ...parts, dir, write, start: async () => await SecurityFilesWatch.start(config, parts) }
 }
 
 t.test('files from a Windows editor are read, and bundles are split', async t => {
@@ -55,6 +56,8 @@ t.test('files from a Windows editor are read, and bundles are split', async t =>
   const { tls, clusterSecrets, adminVerifiers } = (await start()).files.current
   t.same([tls!.cert, tls!.ca.length, tls!.crl.length], [valid['cert.pem'], 2, 2])
   t.match(tls!.certificates, [{ file: 'cert.pem' }, { file: 'ca.pem' }, { file: 'ca.pem', subject: 'CN=CA,O=Other' }])
+  const list = { file: 'crl.pem', expiresAtMs: folder.authority.expiresMs }
+  t.match(tls!.certificates.slice(3), [list, list])
   t.same(clusterSecrets, [1, 2].map(fill => new Uint8Array(32).fill(fill)))
   t.same(adminVerifiers, valid['admin.scram']!.trim().split('\n'))
 })
@@ -62,7 +65,8 @@ t.test('files from a Windows editor are read, and bundles are split', async t =>
 t.test('a start with an invalid file fails, and names the file without quoting it', async t => {
   const other = await folder.serverCertificate()
   const cases: Array<[Texts, RegExp]> = [
-    [{ 'cert.pem': undefined }, /cert.pem is missing.*security init/],
+    [{ 'cert.pem': undefined }, /cert.pem is missing; copy it/],
+    [{ ...Object.fromEntries(names.map(name => [name, undefined])), 'ca.pem': folder.ca }, /has none .* DIR\/broker/],
     [{ 'cert.pem': valid['cert.pem']! + other.cert.slice(0, 200) }, /cert.pem must be PEM text with complete blocks/],
     [{ 'key.pem': other.key }, /key.pem is not the key/],
     [{ 'key.pem': 'planted' }, /key.pem must be a PEM private key/],
@@ -77,6 +81,9 @@ t.test('a start with an invalid file fails, and names the file without quoting i
     [{ 'admin.scram': valid['admin.scram']!.repeat(2) }, /admin.scram must have/]
   ]
   const { write, start } = mount(t, {})
+  await t.test('no folder', async t => {
+    await t.rejects(mount(t, {}, { securityDir: join(folder.dir, 'nope') }).start(), /nope: the folder does not exist/)
+  })
   for (const [texts, expected] of cases) {
     write({ ...valid, 'crl.pem': undefined, ...texts })
     const message = await start().then(() => 'started', (error: Error) => error.message)
@@ -111,10 +118,12 @@ t.test('a bad pair keeps the old one and raises an alert, while other changes ap
   t.equal(watch.files.current.clusterSecrets, first.clusterSecrets)
   t.equal(lines.filter(line => /key.pem is not the key.*keeps using the previous/.test(line)).length, 1)
   t.equal(row.at(metrics.securityFilesInvalid), 1)
+  t.match(watch.files.current.problems, [/key.pem is not the key/])
   write({ 'key.pem': renewed.key, 'cluster.secret': secretLine(7) })
   await watch.reload()
   t.match(watch.files.current, { tls: renewed, clusterSecrets: [{ 0: 7 }] })
   t.equal(row.at(metrics.securityFilesInvalid), 0)
+  t.same(watch.files.current.problems, [])
   write({ 'cluster.secret': undefined })
   await watch.reload()
   t.match(watch.files.current.clusterSecrets, [{ 0: 7 }], 'a file that vanishes opens nothing')
@@ -141,4 +150,38 @@ t.test('expiry is announced daily, and a certificate replaces another only while
   clock.advance(2 * dayMs)
   await watch.reload()
   t.equal(watch.files.current.tls!.cert, early.cert)
+})
+
+t.test('the first expiry of any file counts', async t => {
+  const short = await folder.clientCertificate('short', 3 * dayMs)
+  const { start, lines, clock, metrics: row } = mount(t, { 'ca.pem': folder.ca + short.cert })
+  await start()
+  t.equal(Math.round((row.at(metrics.certificateExpiry) * 1000 - clock.wallMs()) / dayMs), 3)
+  t.match(lines, [/^ca.pem \(CN=short\) expires soon/])
+  const element = (tag: number, ...parts: Buffer[]): Buffer =>
+    Buffer.concat([Buffer.of(tag, Buffer.concat(parts).length), ...parts])
+  const listWith = (...times: Buffer[]): string => element(0x30, element(0x30, ...times)).toString('base64')
+  const thisUpdate = element(0x17, Buffer.from('260101000000Z'))
+  t.equal(nextUpdateMs(listWith(thisUpdate)), undefined)
+  const late = element(0x18, Buffer.from('20510203040506Z'))
+  t.equal(nextUpdateMs(listWith(thisUpdate, late)), Date.parse('2051-02-03T04:05:06Z'))
+})
+
+t.test('a certificate that clients may reject, and secrets that everybody can read, get one warning', async t => {
+  const { dir, write, start, lines } = mount(t, {}, { advertisedAddr: 'mq.test' })
+  const watch = await start()
+  const news = (): string[] => lines.splice(0).filter(line => !line.includes('reloaded'))
+  t.match(news(), { length: 1, 0: /does not cover .* "ringmq security renew DIR mq.test"/ })
+  const replace = async (issuer: typeof folder, host: string): Promise<string[]> => {
+    const { cert, key } = await issuer.serverCertificate([host], 90 * dayMs)
+    write({ 'cert.pem': cert, 'key.pem': key })
+    await watch.reload()
+    return news()
+  }
+  t.same(await replace(folder, 'mq.test'), [])
+  t.match(await replace(await securityFolder(t), 'other.test'), [/does not cover/, /another issuer/])
+  for (const name of ['key.pem', 'admin.scram', 'cert.pem']) chmodSync(join(dir, name), 0o644)
+  await watch.reload()
+  await watch.reload()
+  t.match(news(), { length: 1, 0: /mode of key.pem, admin.scram lets every user read/ })
 })

@@ -28,7 +28,7 @@ t.test('two commands secure a broker', async t => {
   t.teardown(() => broker.child.kill('SIGKILL'))
   const banner = await broker.until(/consume --topic demo.*\n/)
   t.match(banner, '  security on: TLS, login by SCRAM-SHA-256, SCRAM-SHA-512, PLAIN\n')
-  t.notMatch(banner, 'beanstalkd')
+  t.notMatch(banner, /beanstalkd|only admin/)
   const address = /ready on (\S+)/.exec(banner)![1]!
   const suggested = / (whoami .*)\n/.exec(banner)![1]!.split(' ')
   t.match((await ringmq(suggested, { cwd })).stdout.toString(), 'User:admin')

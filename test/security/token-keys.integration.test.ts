@@ -52,6 +52,7 @@ t.test('the last good keys stay in use, and a failed request is retried', async 
     response => response.writeHead(302, { location: '/moved' }).end(),
     response => response.end('<html>'),
     response => response.end('null'),
+    response => response.end('{"keys":[]}'),
     response => response.end('{"keys":[null]}'),
     response => response.end(issuer.keySet + ' '.repeat(2 ** 20)),
     response => response.write('{"keys":[', () => response.destroy()),

@@ -166,7 +166,8 @@ export const metrics = {
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
   tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
   tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),
-  certificateExpiry: gauge('certificate_expiry_seconds', "Unix time at which the broker's certificate expires, or 0"),
+  certificateExpiry: gauge('certificate_expiry_seconds', 'Unix time of the first expiry in security.dir, or 0'),
+  adminOnly: gauge('admin_only', '1 while the broker admits only admin, because it has not reached the controller'),
   securityFilesInvalid: gauge('security_files_invalid', 'Changes in security.dir that are invalid and not in use'),
   malformedFrames: counter('malformed_frames_total', 'Connections closed because of a malformed request'),
   orderedRoutingFailures: counter(

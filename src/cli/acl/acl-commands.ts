@@ -1,18 +1,17 @@
 /** Implements `acl grant`, `revoke`, `list` and `why`. */
 import { anyPrincipal, Operation, ResourceType, wildcard } from '../../base/domain/acl.ts'
-import { suggestion } from '../../base/text/nearest.ts'
 import { type AclFilter, decodeAcl } from '../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { check } from '../../client/errors/broker-error.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
-import { userNameProblem } from '../../security/caller.ts'
 import type { Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { identify, securityFeature } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
+import { noteUnknownUser } from '../user/unknown-user.ts'
 import {
   type AclFlags,
   aclsIn,
@@ -34,15 +33,7 @@ export async function grant ({ cluster }: Session, flags: AclFlags): Promise<voi
   const admin = new SecurityAdmin(cluster)
   await admin.createAcls(acls)
   printChange(flags, 'created', acls)
-  await noteUnknownUser(admin, principal)
-}
-
-/** ACLs may precede their user, but more often the name is misspelt. */
-async function noteUnknownUser (admin: SecurityAdmin, principal: string): Promise<void> {
-  const name = principal.slice(principal.indexOf(':') + 1)
-  if (userNameProblem(name) !== undefined) return
-  const users = (await admin.listUsers().catch(() => undefined))?.map(({ name }) => name)
-  if (users?.includes(name) === false) printNote(`note: there is no user ${name} yet${suggestion(name, users)}`)
+  await noteUnknownUser(admin, principal.slice(principal.indexOf(':') + 1))
 }
 
 export async function revoke ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
@@ -105,7 +96,11 @@ export async function listAcls ({ cluster, config }: Session, flags: AclFlags): 
 /** Asks a broker for its decision on each operation, and fails if it denies any. */
 export async function why ({ cluster, config }: Session, flags: AclFlags): Promise<void> {
   const asked = principalIn(flags)
-  const principal = asked ?? (await identify(cluster)).principal
+  const me = await identify(cluster)
+  const principal = asked ?? me.principal
+  // Most users may not change ACLs, so the suggested command must not have their profile.
+  const remedy = (words: string): string =>
+    me.isSuperUser ? `: ${commandLine(words, config)}` : `, an administrator runs: ${commandLine(words)}`
   const host = hostIn(flags) ?? null
   const decisions = []
   for (const acl of aclsIn(flags, principal)) {
@@ -132,11 +127,8 @@ export async function why ({ cluster, config }: Session, flags: AclFlags): Promi
     if (isSuperUser) printLine('  no ACL restricts a super user')
     else if (by?.permission === 'allow') printLine(`  by the ACL: ${flagsOf(by)}`)
     else if (by !== null) {
-      printLine(`  a denial overrides all grants; to remove it: ${commandLine(`acl revoke ${flagsOf(by)}`, config)}`)
-    } else {
-      const command = commandLine(`acl grant ${flagsOf({ ...acl, host: wildcard })}`, config)
-      printLine(`  no ACL allows it; to add one: ${command}`)
-    }
+      printLine(`  a denial overrides all grants; to remove it${remedy(`acl revoke ${flagsOf(by)}`)}`)
+    } else printLine(`  no ACL allows it; to add one${remedy(`acl grant ${flagsOf({ ...acl, host: wildcard })}`)}`)
   }
   if (flags.json === true) printJson(decisions)
   const denied = decisions.filter(({ isAllowed }) => !isAllowed)

@@ -18,6 +18,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
   const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
   return [
     `RingMQ ${version} is ready on ${address}`,
+    ...broker.isAdminOnly ? ['  WARNING  only admin can log in until a majority of the brokers is reachable'] : [],
     `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : resolve(config.dataDir)}`,
     `  flush    ${config.logFlush}`,
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,

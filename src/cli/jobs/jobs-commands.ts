@@ -28,7 +28,9 @@ export async function countJobs (
   const tubes = name === undefined ? await client.tubes() : [await findTube(client, config, name)]
   if (json === true) printJson(name === undefined ? tubes.map(tubeAsJson) : tubeAsJson(tubes[0]!))
   else if (tubes.length === 0) {
-    printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config)}`)
+    // Brokers omit the tubes that a client may not describe.
+    const where = cluster.isSecured ? ' in the tubes on which this client has a right' : ''
+    printLine(`there are no jobs${where}; put one with: ${commandLine('jobs put TUBE TEXT', config)}`)
   } else console.log(tubesAsText(tubes, systemClock.wallMs()))
 }
 

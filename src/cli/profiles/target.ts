@@ -33,6 +33,8 @@ export interface NamedBrokers {
 export interface Target {
   readonly brokers: readonly string[]
   readonly profile: Profile | undefined
+  /** The profile `default`, if it does not apply because it is for other brokers. */
+  readonly skipped?: Profile
   /** The flags that lead another command to the same target, each after a space. */
   readonly flags: string
 }
@@ -71,7 +73,8 @@ function defaultTarget ({ list, from }: NamedBrokers): Target {
   if (profile === undefined) return withoutProfile(list)
   if (from === 'default') return { brokers: profile.brokers, profile, flags: '' }
   const isOwn = foreignBroker(profile, list, addressOf) === undefined
-  return { brokers: list, profile: isOwn ? profile : undefined, flags: ` --broker ${list.join(',')}` }
+  const target = { brokers: list, flags: ` --broker ${list.join(',')}` }
+  return isOwn ? { ...target, profile } : { ...target, profile: undefined, skipped: profile }
 }
 
 /** @param word  the name of a saved profile, or the path of a YAML or properties file */

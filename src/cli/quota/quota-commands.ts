@@ -9,6 +9,7 @@ import { canonicalIp } from '../ip-address.ts'
 import { printJson, printLine, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
+import { noteUnknownUser } from '../user/unknown-user.ts'
 
 const limits = [
   { option: 'produceRate', flag: 'produce-rate', key: 'producer_byte_rate', isSize: true },
@@ -32,8 +33,10 @@ export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promis
     throw new CliError(`no limit named; use ${limits.map(({ flag }) => `--${flag}`).join(', ')}`, exitCode.usage)
   }
   const values = Object.fromEntries(given.map(limit => [limit.key, parseLimit(limit, flags[limit.option]!)]))
-  await new SecurityAdmin(cluster).setQuotas(entity, values)
+  const admin = new SecurityAdmin(cluster)
+  await admin.setQuotas(entity, values)
   printResult(flags, `set for ${entityAsText(entity)}: ${valuesAsText(values)}`)
+  if (typeof entity.user === 'string') await noteUnknownUser(admin, entity.user)
 }
 
 export async function listQuotas ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {

@@ -9,6 +9,8 @@ import { dayOf, spanAsText } from '../terminal/times.ts'
 interface Named {
   readonly nodeId: number
   readonly name: string
+  /** Whether the cluster counts the broker as down. */
+  readonly fenced?: boolean
 }
 type Responded = Named & Omit<ResponseToRead<typeof securityStatus>, 'throttleTimeMs' | 'errorCode' | 'errorMessage'>
 type Finding = Responded['findings'][number]
@@ -19,21 +21,63 @@ const expiresSoonMs = 30 * 86_400_000
 
 export function statusAsText (brokers: readonly BrokerSecurity[], nowMs: number): string {
   const responded = brokers.filter(broker => 'mode' in broker)
+  const faults = faultsOf(brokers)
   const notes = [
     ...brokers.flatMap(broker =>
       'failure' in broker ? [`broker ${broker.name} gave no status: ${broker.failure}`] : []
     ),
+    ...faults,
     ...responded.flatMap(broker => warningsOf(broker, nowMs)),
-    ...adviceOn(responded, responded.length === brokers.length)
+    ...adviceOn(responded, responded.length === brokers.length && faults.length === 0)
   ]
   return [brokerTable(responded), ...findingTable(responded, nowMs), ...notes.map(printable)].join('\n')
 }
 
+/** Returns a line for everything that an operator must repair on the brokers that responded. */
+export function faultsOf (brokers: readonly BrokerSecurity[]): string[] {
+  const responded = brokers.filter(broker => 'mode' in broker)
+  return [
+    ...responded.flatMap(({ name, problems }) =>
+      problems.map(problem => `broker ${name} keeps using its previous files, and could not restart: ${problem}`)
+    ),
+    ...secretMismatch(responded.filter(({ secrets }) => secrets.length > 0)),
+    ...responded.filter(({ fenced }) => fenced === true)
+      .map(({ name }) => `broker ${name} runs, but the cluster counts it as down; its log has the cause`)
+  ]
+}
+
+/** Each broker dials with its first secret, so every other broker must accept that one. */
+function secretMismatch (brokers: readonly Responded[]): string[] {
+  if (brokers.every(dialer => brokers.every(({ secrets }) => secrets.includes(dialer.secrets[0]!)))) return []
+  const holders = Array.from(
+    Map.groupBy(brokers, ({ secrets }) => secrets.join(', ')),
+    ([secrets, group]) => `${secrets} on ${group.map(({ name }) => name).join(', ')}`
+  )
+  return [
+    `brokers reject each other's cluster secrets (${holders.join('; ')}); ` +
+    'copy the current cluster.secret to every broker'
+  ]
+}
+
 function brokerTable (brokers: readonly Responded[]): string {
-  const table = new Table(['broker', 'security', 'metadata offset', 'first certificate expiry', 'cluster secrets'])
+  const table = new Table([
+    'broker',
+    'security',
+    'metadata offset',
+    'certificate serial',
+    'first expiry',
+    'cluster secrets'
+  ])
   for (const { name, mode, appliedOffset, certificates, secrets } of brokers) {
     const expiry = certificates.length === 0 ? '' : dayOf(Math.min(...certificates.map(({ expiresMs }) => expiresMs)))
-    table.push([name, mode, appliedOffset < 0 ? '' : appliedOffset, expiry, secrets.join(', ')])
+    table.push([
+      name,
+      mode,
+      appliedOffset < 0 ? '' : appliedOffset,
+      certificates[0]?.serial ?? '',
+      expiry,
+      secrets.join(', ')
+    ])
   }
   return table.toString()
 }

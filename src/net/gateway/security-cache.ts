@@ -33,6 +33,7 @@ const retryMs = 200
 
 export class SecurityCache {
   readonly #source: SecuritySource
+  readonly #onCurrent: () => void
   readonly #listeners: Array<(change: SecurityChange) => void> = []
   #tables = new SecurityTables()
   #authorizer = new Authorizer()
@@ -49,8 +50,10 @@ export class SecurityCache {
   /** The end of the metadata log that the cache reflects, or -1. Without changes, it lags by a few seconds. */
   appliedOffset = -1
 
-  constructor (source: SecuritySource) {
+  /** @param onCurrent  called when {@link isCurrent} becomes true */
+  constructor (source: SecuritySource, onCurrent = (): void => {}) {
     this.#source = source
+    this.#onCurrent = onCurrent
   }
 
   /** The object is replaced now and then, so do not keep it. */
@@ -112,7 +115,9 @@ export class SecurityCache {
       this.#notify(new Map(names.map(name => [name, before.get(name)])), true, true)
     }
     this.isLoaded = true
-    this.isCurrent ||= isCurrent
+    if (this.isCurrent || !isCurrent) return
+    this.isCurrent = true
+    this.#onCurrent()
   }
 
   #apply (record: SecurityRecord): void {

@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { loginOutcomes, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { isScram, SaslError, type SaslMechanism, type ScramMechanism } from '../../sasl/mechanisms.ts'
+import { isScram, SaslError, type SaslMechanism, type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
 import { readBearer } from '../../sasl/oauth-bearer.ts'
 import { type PlainCredentials, readPlain } from '../../sasl/plain.ts'
 import { ScramServer } from '../../sasl/scram-server.ts'
@@ -196,8 +196,7 @@ export class Logins {
       const result = await this.#decide(attempt, () => {
         signature = server.finish(final, verifier)
         const isRight = signature !== undefined && this.#passwords.isInForce(user, mechanism, verifier)
-        const cause = this.#passwords.has(user, mechanism) ? wrongPassword : `the user has no ${mechanism} credential`
-        return { principal: principalOf(user), failure: isRight ? undefined : cause, isTemporary }
+        return isRight ? { principal: principalOf(user) } : this.#mismatch(user, isTemporary, mechanism)
       })
       return withMessage(result, signature ?? noBytes)
     }
@@ -223,8 +222,19 @@ export class Logins {
     const bytes = user.length + password.length
     const isRight = await this.#queue.run(origin.host, bytes, async () => await passwords.check(credentials))
     if (isRight === undefined) return { ...overloaded, principal }
-    const isKnown = passwords.has(user, 'SCRAM-SHA-256') || passwords.has(user, 'SCRAM-SHA-512')
-    return { principal, failure: isRight ? undefined : isKnown ? wrongPassword : 'the user is unknown', isTemporary }
+    return isRight ? { principal } : this.#mismatch(user, isTemporary)
+  }
+
+  /** @param isTemporary  whether the user may have been added, or its password changed, while this broker was down */
+  #mismatch (user: string, isTemporary: boolean, mechanism?: ScramMechanism): Verdict {
+    const held = scramMechanisms.filter(one => this.#passwords.has(user, one))
+    const cause = held.length === 0
+      ? 'there is no such user'
+      : mechanism === undefined || held.includes(mechanism)
+      ? 'the password is wrong'
+      : `the user has no ${mechanism} credential`
+    const doubt = isTemporary ? ', unless the stored users are outdated; the client may retry' : ''
+    return { principal: principalOf(user), failure: cause + doubt, isTemporary }
   }
 
   async #checkToken (origin: Origin, token: string): Promise<Verdict> {
@@ -273,7 +283,6 @@ export class Logins {
   }
 }
 
-const wrongPassword = 'the password is wrong'
 const overloaded: Verdict = { principal: '', failure: 'too many logins are waiting', isTemporary: true }
 
 function withMessage (result: LoginResult, message: Uint8Array): SaslStep {

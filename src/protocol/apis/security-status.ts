@@ -21,8 +21,10 @@ export const securityStatus = defineApi({
     featureLevel: int16().or(0),
     /** The offset of the metadata log up to which every thread has applied users and ACLs, or -1 if it is unknown. */
     appliedOffset: int64().or(-1),
-    /** The certificates in use. `file` is the name of the file that holds one. */
-    certificates: array({ file: string(), subject: string(), expiresMs: int64() }).or([]),
+    /** The certificates and revocation lists in use, the broker's own first. A list has an empty `serial`. */
+    certificates: array({ file: string(), subject: string(), serial: string(), expiresMs: int64() }).or([]),
+    /** The cause and the remedy for each changed file that is invalid, and therefore not in use. */
+    problems: array(string()).or([]),
     /** The fingerprints of the cluster secrets that the broker accepts. It uses the first. */
     secrets: array(string()).or([]),
     /** What the mode `migrate` has tolerated since the broker started: first the open connections, then the newest. */

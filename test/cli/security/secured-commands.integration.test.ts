@@ -53,6 +53,15 @@ t.test("the administrator logs in with the profile and with Kafka's properties",
 
 t.test('a failure says what is missing', async t => {
   t.match(await run(`list-topics --profile= --broker ${broker.address}`), { stderr: /needs --profile/ })
+  await succeed(`profile add default --from ${paths.profile} --broker localhost:${port}`)
+  await t.test('the default profile is skipped', async t => {
+    useVariables(t, { RINGMQ_PROFILE: '' })
+    t.match(await run(`list-topics --broker ${broker.address}`), {
+      code: 9,
+      stderr: /requires TLS; a secured broker .* default was not used, because it is for localhost:/
+    })
+  })
+  await succeed('profile remove default')
   await succeed(`profile add stranger --from ${paths.profile} --username stranger`)
   t.match(await run('whoami --profile stranger'), { code: 9, stderr: /those of profile stranger/ })
   await succeed(`profile add untrusting --broker ${broker.address} --tls`)
@@ -87,7 +96,11 @@ t.test('a role allows its work until it is revoked, and why says so', async t =>
   await addUser('shop')
   const produce = 'produce --topic orders --message hello --profile shop'
   const role = '--user shop --role producer --topic orders'
-  t.match(await run(produce), { code: 9, stderr: /whoami --profile shop/ })
+  t.match(await run(produce), { code: 9, stderr: /needs Write on .*whoami --profile shop/ })
+  t.match(await succeed('jobs stats --profile shop'), /no jobs in the tubes on which/)
+  t.match(await run('acl why --operation Write --topic orders --profile shop'), {
+    stdout: /an administrator runs: .* --topic orders\n/
+  })
   t.match(await run(`acl why ${role}`), { code: 9, stdout: /no ACL allows it.*--operation Write --topic orders/ })
   await succeed(`acl grant ${role} --dry-run`)
   t.equal((await run(produce)).code, 9)
@@ -148,6 +161,7 @@ t.test('a worker finishes the jobs that it holds, and is told which right others
 })
 
 t.test('quotas are set, listed and removed', async t => {
+  t.match(await run('quota set --user shpo --produce-rate unlimited'), { code: 0, stderr: /no user shpo yet/ })
   await succeed('quota set --user shop --produce-rate 10MB --consume-rate 1MiB/s')
   await succeed('quota set --user * --client-id batch --request-percentage 12.5')
   await succeed('quota set --user User:shop --consume-rate unlimited')
@@ -185,8 +199,17 @@ t.test('the broker takes a renewed certificate, a revocation and a new secret wh
   let status = ''
   await until(async () => (status = await succeed('security status')).includes(fingerprints!))
   t.match(status, /cert.pem .* expires on/)
+  t.notMatch(status, before.certificates[0].serial)
   t.not((await run('whoami --profile mailer --timeout 1s')).code, 0)
   for (const secret of readFileSync(paths.clusterSecret, 'utf8').trim().split('\n')) t.notMatch(status, secret)
+})
+
+t.test('the status fails while a renewal is half copied', async t => {
+  const key = readFileSync(paths.brokerKey)
+  writeFileSync(paths.brokerKey, (await folder.serverCertificate()).key)
+  await until(async () => (await run('security status')).code === 1)
+  t.match(await run('security status'), { stdout: /previous files.*key.pem is not the key/ })
+  writeFileSync(paths.brokerKey, key)
 })
 
 t.test('the status of a migrating cluster lists what on would reject, and the brokers that are down', async t => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { securityLevel } from '../../../src/base/versions.ts'
-import { type BrokerSecurity, statusAsText } from '../../../src/cli/security/status-view.ts'
+import { type BrokerSecurity, faultsOf, statusAsText } from '../../../src/cli/security/status-view.ts'
 
 const nowMs = Date.parse('2027-01-01')
 const broker = {
@@ -10,6 +10,7 @@ const broker = {
   featureLevel: securityLevel,
   appliedOffset: 7,
   certificates: [],
+  problems: [],
   secrets: [],
   findings: [],
   omitted: 0,
@@ -33,8 +34,22 @@ t.test('the status says that nothing stands in the way only if every broker says
 
 t.test('a certificate gets a warning in its last month', async t => {
   const expiring = (day: string): string =>
-    text({ ...broker, certificates: [{ file: 'cert.pem', subject: 'CN=b', expiresMs: Date.parse(day) }] })
+    text({
+      ...broker,
+      certificates: [{ file: 'cert.pem', subject: 'CN=b', serial: '40AB', expiresMs: Date.parse(day) }]
+    })
   t.notMatch(expiring('2027-03-01'), /cert.pem/)
   t.match(expiring('2027-01-20'), /broker b1: cert.pem \(CN=b\) expires on 2027-01-20/)
-  t.match(expiring('2026-12-20'), /expired on/)
+  t.match(expiring('2026-12-20'), /40AB.*expired on/s)
+})
+
+t.test('invalid files, and a secret that another broker rejects, are faults', async t => {
+  const holding = (...lists: string[]): string[] =>
+    faultsOf(lists.map((list, index) => ({ ...broker, name: `b${index}`, secrets: [...list] })))
+  for (const lists of [['a', 'ab'], ['ab', 'ba'], ['ba', 'b'], ['a', '']]) t.same(holding(...lists), [], String(lists))
+  t.match(holding('b', 'b', 'a'), [/\(b on b0, b1; a on b2\); copy the current cluster.secret/])
+  t.equal(holding('ba', 'a').length, 1, 'a common secret is not enough if it is not the first')
+  const broken = text({ ...broker, problems: ['key.pem is wrong'] })
+  t.match(broken, /broker b1 keeps using its previous files.*key.pem is wrong/)
+  t.notMatch(broken, /seen nothing/)
 })

@@ -91,7 +91,7 @@ t.test('a wrong password and an unknown user differ only in the audit log', asyn
   }
   t.same(kit.sleeps, [100, 100, 100, 100])
   t.equal(kit.checks, 3)
-  t.match(kit.failures.slice(2), [/password/, /password/, /no SCRAM-SHA-256 credential/, /unknown/])
+  t.match(kit.failures.slice(2), [/password/, /password/, /no such user/, /no such user/])
   t.equal(outcomeOf(await kit.logins.converse(origin, sha256)(bytesOf('garbage'))), 'rejected')
 })
 

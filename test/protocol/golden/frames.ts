@@ -1409,7 +1409,8 @@ export const responses: readonly GoldenResponse[] = [
       mode: 'on',
       featureLevel: 10,
       appliedOffset: 9,
-      certificates: [{ file: 'f', subject: 's', expiresMs: 256 }],
+      certificates: [{ file: 'f', subject: 's', serial: '4', expiresMs: 256 }],
+      problems: ['p'],
       secrets: ['ab'],
       findings: [
         { kind: 'k', host: 'h', listener: '', principal: '', operation: '', resource: '', open: 1, count: 2, lastMs: 3 }
@@ -1419,7 +1420,8 @@ export const responses: readonly GoldenResponse[] = [
     },
     frame: frame(`
       00000016 00 00000000 0000 00 00000001 03 6f6e 000a 0000000000000009
-      02 02 66 02 73 0000000000000100 00
+      02 02 66 02 73 02 34 0000000000000100 00
+      02 02 70
       02 03 6162
       02 02 6b 02 68 01 01 01 01 00000001 0000000000000002 0000000000000003 00
       0000000000000004 0000000000000005 00`)

@@ -70,7 +70,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
     }
     const reports = replies as readonly SecurityReported[]
-    const { tls, clusterSecrets } = security?.files.current ?? {}
+    const { tls, clusterSecrets, problems } = security?.files.current ?? {}
     return {
       errorCode: ErrorCode.NONE,
       nodeId: broker.nodeId,
@@ -78,6 +78,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       featureLevel: context.metadata.cluster.featureLevel,
       appliedOffset: Math.min(...reports.map(({ appliedOffset }) => appliedOffset)),
       certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
+      problems,
       secrets: clusterSecrets?.map(secretFingerprint),
       ...sumFindings(reports, findingsMax),
       auditLost: security?.auditLost()

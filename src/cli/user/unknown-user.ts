@@ -1,0 +1,11 @@
+/** ACLs and quotas may precede their user, but more often the name is misspelt. */
+import { suggestion } from '../../base/text/nearest.ts'
+import type { SecurityAdmin } from '../../client/admin/security-admin.ts'
+import { userNameProblem } from '../../security/caller.ts'
+import { printNote } from '../terminal/output.ts'
+
+export async function noteUnknownUser (admin: SecurityAdmin, name: string): Promise<void> {
+  if (userNameProblem(name) !== undefined) return
+  const users = (await admin.listUsers().catch(() => undefined))?.map(({ name }) => name)
+  if (users?.includes(name) === false) printNote(`note: there is no user ${name} yet${suggestion(name, users)}`)
+}
