@@ -127,9 +127,9 @@ export class Throttle {
     return true
   }
 
-  /** The time for which {@link holdIfExhausted} has held the connection without a break. */
-  get heldMs (): number {
-    return this.#hold === undefined ? 0 : this.#host.nowMs() - this.#hold.sinceMs
+  /** Whether {@link holdIfExhausted} has held the connection, without a break, for longer than clients wait. */
+  get isHeldTooLong (): boolean {
+    return this.#hold !== undefined && this.#host.nowMs() - this.#hold.sinceMs >= throttleMsMax
   }
 
   /** Returns the start time for {@link endWork}, or 0 if the client's work is not limited. */

@@ -1,7 +1,7 @@
 /** Charges Kafka requests and responses to the client's quotas, and tells the client how long it is throttled. */
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/api.ts'
 import { apis } from '../../protocol/apis.ts'
-import { type Throttle, throttleMsMax } from '../gateway/throttle.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 
 type FetchResponse = ResponseOf<typeof apis.fetch>
 
@@ -40,7 +40,7 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) {
     // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
     // request that holds memory, and that is later stored and charged after the client has given up.
-    if (throttle.heldMs >= throttleMsMax) exchange.session.end('the client is far over its producer_byte_rate')
+    if (throttle.isHeldTooLong) exchange.session.end('the client is far over its producer_byte_rate')
     return false
   }
   if (exchange.api === apis.fetch && throttle.holdIfExhausted('consumer_byte_rate')) {
