@@ -313,7 +313,8 @@ class LogModel {
     }
     const { outcome, cleaned: { cleanEnd } } = log.compaction
     // Under `os`, a log whose sync has failed makes nothing durable until it is reopened.
-    if (outcome?.state === 'failed' && this.#config.flush === 'os' && outcome.error === log.failure) return
+    const lacksSync = outcome?.state === 'unsynced' || (outcome?.state === 'failed' && outcome.error === log.failure)
+    if (lacksSync && this.#config.flush === 'os') return
     if (outcome?.state !== 'done') throw new Error(`the round ends with ${inspect(outcome)}`)
     const left = log.segments.filter(({ base }) => base < cleanEnd)
       .flatMap(({ base, size }) => splitBatches(this.#disk.peek(segmentPath(directory, base, 'log')).subarray(0, size)))
