@@ -244,7 +244,7 @@ t.test('settings that contradict each other are refused by name', t => {
     /^data_dir: "memory" is not allowed/
   )
   t.match(problems({ raftAddr: 'nonsense' }), /^raft_addr: "nonsense" .*HOST:PORT/)
-  t.match(problems({ discoveryEndpoints: 'https://a:1', raftAddr: 'a:1' }), /^discovery\.endpoints: .*no TLS/)
+  t.match(problems({ discoveryEndpoints: 'https://a:1', raftAddr: 'a:1' }), /^discovery\.endpoints: .*for etcd/)
   t.equal(problems({ raftAddr: 'a:7001' }), '')
   const config = brokerConfig({
     discoveryEndpoints: 'http://A:2379/, [::1]:2379,',

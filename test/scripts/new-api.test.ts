@@ -14,19 +14,19 @@ t.test('a new API stands in its place and can be loaded', async t => {
     cpSync(join(project, folder), join(root, folder), { recursive: true })
   }
   cpSync(join(project, 'package.json'), join(root, 'package.json'))
-  const file = createApi(root, { name: 'describeClientQuotas', key: 48, versions: [0, 1] })
-  t.equal(file, join(root, 'src/protocol/apis/describe-client-quotas.ts'))
+  const file = createApi(root, { name: 'renewDelegationToken', key: 39, versions: [0, 1] })
+  t.equal(file, join(root, 'src/protocol/apis/renew-delegation-token.ts'))
   const { apis } = await import(pathToFileURL(join(root, 'src/protocol/apis.ts')).href) as {
     apis: Record<string, { key: number, versions: readonly number[] }>
   }
   const keys = Object.values(apis).map(api => api.key)
   t.strictSame(keys, keys.toSorted((a, b) => a - b))
-  t.strictSame(apis['describeClientQuotas']!.versions, [0, 1])
+  t.strictSame(apis['renewDelegationToken']!.versions, [0, 1])
   const before = readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8')
   for (
     const api of [
-      { name: 'describeClientQuotas', key: 145, versions: [0, 1] },
-      { name: 'other', key: 48, versions: [0, 1] },
+      { name: 'renewDelegationToken', key: 145, versions: [0, 1] },
+      { name: 'other', key: 39, versions: [0, 1] },
       { name: 'Other', key: 145, versions: [0, 1] },
       { name: 'other', key: 145, versions: [1, 0] },
       { name: 'other', key: NaN, versions: [0, 0] }
