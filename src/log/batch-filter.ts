@@ -52,6 +52,18 @@ export class BatchFilter {
   }
 
   /**
+   * Removes a batch whose records are all superseded, in place of {@link pass}. The round verified its checksum when it
+   * mapped the keys, and none of its bytes is copied, so the rest of it need not be read again.
+   * @returns false if the batch must be passed
+   */
+  removeByHeader (header: Uint8Array, copy: SegmentCopy): boolean {
+    if (isControl(header, 0) || this.#isNeeded(header)) return false
+    if (!this.#keys.areAllReplaced(baseOffsetOf(header, 0), nextOffsetOf(header, 0))) return false
+    copy.remove(header, this.#forgottenIn(header))
+    return true
+  }
+
+  /**
    * Passes what remains of the batch to `copy`. Batches must come in log order, from the log's start.
    * @returns whether the batch remains as it was
    */
@@ -98,7 +110,6 @@ export class BatchFilter {
     // could be mistaken for committed ones.
     if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
     const [base, end] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0)]
-    if (this.#keys.areAllReplaced(base, end)) return this.#standIn(batch)
     const records = this.#records
     let rest = batch
     if (!records.open(batch)) this.#unreadable ??= base as Offset

@@ -79,9 +79,11 @@ export class Cleaning implements CleanerTurn {
       for (const input of request.inputs) {
         if (input.base >= end) break
         await this.#abortedIn(request, input).then(aborted =>
-          batches.walk(input, batch => {
-            if (!isControl(batch, 0) && !aborted.has(batch, 0)) end = this.#mapBatch(batch, keys, request)
-            return nextOffsetOf(batch, 0) < end
+          batches.walk(input, {
+            visit: batch => {
+              if (!isControl(batch, 0) && !aborted.has(batch, 0)) end = this.#mapBatch(batch, keys, request)
+              return nextOffsetOf(batch, 0) < end
+            }
           })
         ).catch((error: unknown) => {
           // Retention may have removed the segment. If it is still in the log, its copy fails and ends the round.
@@ -103,11 +105,15 @@ export class Cleaning implements CleanerTurn {
     try {
       for (const input of inputs) {
         const aborted = await this.#abortedIn(request, input)
-        await batches.walk(input, batch => {
-          const isAborted = aborted.has(batch, 0)
-          if (filter.pass(batch, isAborted, copy) && isAborted) hasAborted = true
-          return true
-        }, copy.drain)
+        await batches.walk(input, {
+          skips: header => filter.removeByHeader(header, copy),
+          visit: batch => {
+            const isAborted = aborted.has(batch, 0)
+            if (filter.pass(batch, isAborted, copy) && isAborted) hasAborted = true
+            return true
+          },
+          drain: copy.drain
+        })
       }
       // If the segment no longer holds aborted batches, replace it even if no batch changed. Only that removes its
       // `.aborted` file, which keeps it from being merged with other segments.

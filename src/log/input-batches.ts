@@ -1,6 +1,6 @@
 /**
- * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Every checksum and offset
- * is verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
+ * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Checksums and offsets
+ * are verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
  */
 import type { Offset } from '../base/domain/ids.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
@@ -24,6 +24,15 @@ const largeBatchBytes = readBytes / 16
 /** Accounts for the bytes that a round has read or written, and may wait. @throws Interruption to stop the round */
 export type Pace = (bytes: number) => Promise<void>
 
+export interface Visitor {
+  /** Returns false to end the walk. The batch's bytes are valid only during the call, and it may modify them. */
+  visit(batch: Uint8Array): boolean
+  /** Returns true if the header was enough. The batch is then neither read to its end, nor verified, nor visited. */
+  skips?(header: Uint8Array): boolean
+  /** Is awaited after the batches of each file read, so that the caller can write its output. */
+  drain?(): Promise<void>
+}
+
 export class InputBatches {
   readonly #disk: Disk
   readonly #directory: string
@@ -36,20 +45,14 @@ export class InputBatches {
     this.#pace = pace
   }
 
-  /**
-   * Calls `visit` for each batch of the segment until it returns false. The batch's bytes are valid only during that
-   * call, and `visit` may modify them.
-   *
-   * @param drain  awaited after the batches of each file read, so that the caller can write its output
-   * @throws Interruption if the segment is damaged
-   */
-  async walk (input: Input, visit: (batch: Uint8Array) => boolean, drain?: () => Promise<void>): Promise<void> {
+  /** Passes the batches of a segment to the visitor. @throws Interruption if the segment is damaged */
+  async walk (input: Input, visitor: Visitor): Promise<void> {
     const file = await this.#disk.open(segmentPath(this.#directory, input.base, 'log'), 'read')
     try {
       let position = 0
       let offset: number = input.base
-      for (let neededBytes = batchHeaderBytes; offset < input.end;) {
-        const wanted = neededBytes > largeBatchBytes ? neededBytes + batchHeaderBytes : readBytes
+      for (let neededBytes = batchHeaderBytes, isLarge = false; offset < input.end;) {
+        const wanted = isLarge ? neededBytes + batchHeaderBytes : readBytes
         const count = Math.min(wanted, input.size - position)
         // Wait before the read, so that its bytes are still in the processor's cache when they are used.
         await this.#pace(count)
@@ -59,17 +62,20 @@ export class InputBatches {
           neededBytes = batchHeaderBytes
           if (at + neededBytes > bytes.length) break
           neededBytes = batchBytesOf(bytes, at)
-          const isNext = magicOf(bytes, at) === batchMagic && baseOffsetOf(bytes, at) === offset &&
-            nextOffsetOf(bytes, at) <= input.end && position + neededBytes <= input.size
-          if (isNext && at + neededBytes > bytes.length) break
-          if (!isNext || validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none) {
-            throw damaged(input, position, offset)
+          isLarge = neededBytes > largeBatchBytes
+          const end = nextOffsetOf(bytes, at)
+          const isNext = magicOf(bytes, at) === batchMagic && baseOffsetOf(bytes, at) === offset && end > offset &&
+            end <= input.end && neededBytes >= batchHeaderBytes && position + neededBytes <= input.size
+          if (!isNext) throw damaged(input, position, offset)
+          if (visitor.skips?.(bytes.subarray(at, at + batchHeaderBytes)) !== true) {
+            if (at + neededBytes > bytes.length) break
+            if (validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none) throw damaged(input, position, offset)
+            if (!visitor.visit(bytes.subarray(at, at + neededBytes))) return
           }
-          offset = nextOffsetOf(bytes, at)
+          offset = end
           position += neededBytes
-          if (!visit(bytes.subarray(at, at + neededBytes))) return
         }
-        await drain?.()
+        await visitor.drain?.()
       }
     } finally {
       await file.close()

@@ -277,6 +277,16 @@ t.test('a damaged segment stops compaction, and stays as it is', async t => {
   }
 })
 
+t.test('a round reads large batches twice, but only once if all their records are superseded', async t => {
+  const large = (key: string): Uint8Array => put(key, 'x'.repeat(700 << 10))
+  const { host, disk } = await logOf([[...'aaaaaaaaaabcdefghij'].map(large)])
+  const { bytesRead } = disk
+  t.match(await compact(host), { state: 'done' })
+  // Each pass begins with a read of 1 MiB.
+  t.ok(disk.bytesRead - bytesRead < (19 + 10) * (701 << 10) + (2 << 20))
+  t.same(await offsets(host, disk), [9, 10, 11, 12, 13, 14, 15, 16, 17, 18])
+})
+
 t.test('a round leaves a full disk alone, and goes on without merging when more is free', async t => {
   const large = (key: string): Uint8Array => put(key, 'x'.repeat(3 << 20))
   const { host, disk } = await logOf([['a', 'a', 'b', 'c', 'd'].map(large), [large('e'), large('f')]])
