@@ -117,6 +117,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
     ...settings,
+    // The faster paths rely on experimental parts of Node, which must not put another program at risk unasked.
+    io: settings.io ?? 'portable',
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
   const clock = openClock(clockOption, config)

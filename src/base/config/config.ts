@@ -84,6 +84,12 @@ export const settings = {
   ),
   logDir: setting('log_dir', '', path('a folder, or empty'), 'Folder for `ringmq.log`; empty: log lines go to stderr'),
   threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core'),
+  io: setting(
+    'io',
+    'auto',
+    oneOf('auto', 'portable'),
+    '`auto` uses the faster I/O paths that the system offers; `portable`, the default of `startBroker`, uses none'
+  ),
   maxConnections: setting(
     'max_connections',
     20000,
