@@ -65,6 +65,8 @@ export interface ReactorInit {
   readonly loginSlots: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
+  /** Set if connections move between threads; see net/kafka/moves/guests.ts. */
+  readonly guestTable?: SharedArrayBuffer | undefined
   readonly threads: number
   readonly logger: LoggerOptions
   readonly poolSize: number

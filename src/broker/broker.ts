@@ -30,6 +30,8 @@ import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
+import { createGuestTable } from '../net/kafka/moves/guests.ts'
+import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import { peerCalls, shareSecurityFiles, watchSecurityFiles, watchTokenKeys } from './main-security.ts'
@@ -353,6 +355,7 @@ function reactorInit (
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
+    guestTable: threads > 1 && movesProblem(config) === undefined ? createGuestTable(threads) : undefined,
     threads,
     logger,
     poolSize: poolSize(),

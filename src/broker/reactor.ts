@@ -42,6 +42,7 @@ import { comeBack, type CameBack } from '../discovery/rejoin.ts'
 import { discoveredOf } from '../discovery/membership.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
+import { moveOptions } from './move-options.ts'
 import { openListener } from './open-listener.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -284,6 +285,11 @@ class Reactor {
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
       update: ({ securityFiles = {} }: ReactorInit) => this.#ports.securityFiles.update(securityFiles),
+      acceptPort: port => {
+        const moves = this.#kafka?.connections.moves
+        if (moves === undefined) port.close()
+        else moves.reserve(port)
+      },
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
@@ -330,6 +336,7 @@ class Reactor {
       surplusMax: this.#keptOpenMax,
       descriptorShortage: descriptor => this.#ports.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,
+      moves: moveOptions(this.#context),
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),

@@ -1,5 +1,6 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
+import { type PostHandle, transferSocket } from './socket-transfer.ts'
 
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
 export interface ClientSocket {
@@ -72,6 +73,8 @@ export interface ClientSockets {
    *   keep-alive detects a dead client. Without `ended`, the socket closes by itself.
    */
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
+  /** As {@link transferSocket}, for a socket without TLS. Absent if sockets cannot change threads. */
+  transfer?(socket: ClientSocket, post: PostHandle): boolean
   /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
   /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */
@@ -102,6 +105,7 @@ export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void):
 
 export const nodeSockets: ClientSockets = {
   open: openSocket,
+  transfer: (socket, post) => transferSocket(innerOf(socket), post),
   afterTurn: callback => {
     setImmediate(callback)
   },

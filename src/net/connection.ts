@@ -318,6 +318,33 @@ export class Connection implements CutterOwner {
     this.#receiver = receiver
   }
 
+  // ---- moves between threads
+
+  /** Whether the kernel has accepted all bytes that were written. */
+  get isFlushed (): boolean {
+    return this.#out.length === 0 && this.#socket.writableLength === 0
+  }
+
+  /**
+   * Passes the socket of a flushed connection to another thread, and closes the connection on this one. If that fails,
+   * the connection carries on here. This must not be called during a read.
+   * @param post  posts the handle, and the bytes that were read but not handled
+   */
+  transfer (post: (handle: object, unread: Uint8Array) => void): void {
+    assert(this.isFlushed && !this.#consuming, 'a connection moves between requests')
+    if (this.#ending || this.#socket.destroyed) return
+    this.pause()
+    const unread = this.#cutter.copyUnread()
+    if (this.#sockets.transfer?.(this.#socket, handle => post(handle, unread)) !== true) this.resume()
+  }
+
+  /** Handles the bytes that the connection's previous thread had read. Call it in the turn that opens the socket. */
+  continueWith (unread: Uint8Array): void {
+    this.#speaksKafka = true
+    if (this.#socket.destroyed) return
+    if (!this.#consume(unread.length, unread)) this.#socket.pause()
+  }
+
   // ---- input
 
   #handleRead (count: number, buffer: Uint8Array): boolean {
@@ -326,6 +353,11 @@ export class Connection implements CutterOwner {
       this.#receiver.receive(buffer.subarray(0, count))
       return this.#canRead() || this.#stop()
     }
+    return this.#consume(count, buffer)
+  }
+
+  /** Returns false if reading must stop. */
+  #consume (count: number, buffer: Uint8Array): boolean {
     this.#consuming = true
     this.#cutter.take(count, buffer)
     this.#endConsuming()

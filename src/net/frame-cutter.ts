@@ -111,6 +111,12 @@ export class FrameCutter implements FrameWaiter {
     return this.#assembly === undefined || this.#stalled ? 0 : this.#filled
   }
 
+  /** Returns a copy of the bytes that the owner has not accepted yet. They begin with the length of a frame. */
+  copyUnread (): Uint8Array {
+    const start = this.#stalled ? this.#stalledAt : 0
+    return new Uint8Array(this.#unpooled ?? this.#assembly?.subarray(start, this.#filled) ?? [])
+  }
+
   /**
    * Processes a read and delivers the complete frames.
    * @param buffer  the buffer that {@link buffer} returned, possibly before a pause

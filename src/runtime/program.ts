@@ -2,6 +2,7 @@
  * The program that a reactor thread runs. It is the interface between the runtime, which knows no specific actor, and
  * the broker, which knows them all.
  */
+import type { MessagePort } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Actor } from './actor.ts'
 import type { ActorSystem } from './actor-system.ts'
@@ -47,6 +48,11 @@ export interface ThreadContext<Init = unknown> {
   /** Plain data from the code that started the threads. */
   readonly init: Init
   readonly placer: Placer
+  /**
+   * Opens a channel to {@link RunningProgram.acceptPort} of another thread, for what a ring cannot carry. It closes if
+   * that thread does not run, and when either thread exits. Absent if the runtime has no worker threads.
+   */
+  readonly openPort?: (thread: ThreadIndex) => MessagePort
 }
 
 export interface RunningProgram {
@@ -56,6 +62,8 @@ export interface RunningProgram {
   setLogLevel?(level: string): void
   /** Called with the data that has replaced {@link ThreadContext.init}. */
   update?(init: any): void
+  /** Takes the other end of a channel that a thread has opened with {@link ThreadContext.openPort}. */
+  acceptPort?(port: MessagePort): void
   /** Plain data for the supervisor's stats. */
   stats?(): unknown
   /**

@@ -1,20 +1,28 @@
 /** The inside of a reactor thread. It is separate from thread.ts, so that the main thread loads no actor system. */
 import { getHeapStatistics } from 'node:v8'
-import { resourceLimits, type MessagePort } from 'node:worker_threads'
+import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
 import { ActorSystem } from './actor-system.ts'
 import { Codecs } from './codec.ts'
 import { HeapGuard } from './heap-guard.ts'
 import { Placement } from './placement.ts'
-import type { ActorSpec, Placer, Program, RunningProgram, ThreadContext } from './program.ts'
+import type { ActorSpec, Program, RunningProgram, ThreadContext } from './program.ts'
 import { collectStartGarbage, FirstRest } from './start-garbage.ts'
-import { CallExpired, expose, remoteOf, type ThreadControl, type WorkerData } from './thread-control.ts'
+import {
+  CallExpired,
+  expose,
+  remoteOf,
+  type SupervisorControl,
+  type ThreadControl,
+  transferred,
+  type WorkerData
+} from './thread-control.ts'
 import { beatWord, closedWord, utilizationWord } from './thread-words.ts'
 
 /** Runs inside the worker: loads the program and serves the supervisor's calls. */
 export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
   const { placer, ...init } = data as WorkerData
   const { program } = await import(init.program) as { program: Program }
-  const remote = remoteOf<Placer>(placer)
+  const remote = remoteOf<SupervisorControl>(placer)
   placer.unref()
   let opening: Promise<RunningProgram> | undefined
   let running: RunningProgram | undefined
@@ -44,6 +52,11 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
       place: async (name, spec, thread) => await within(init.placeMs, remote.place(name, spec, thread)),
       remove: async name => await within(init.placeMs, remote.remove(name)),
       move: async (name, thread) => await within(init.placeMs, remote.move(name, thread))
+    },
+    openPort: thread => {
+      const { port1, port2 } = new MessageChannel()
+      remote.passPort(transferred(port2), thread).catch(() => port1.close())
+      return port1
     }
   }
   const control: ThreadControl = {
@@ -70,6 +83,10 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     }),
     setLogLevel: async level => {
       running?.setLogLevel?.(level)
+    },
+    acceptPort: async accepted => {
+      if (running?.acceptPort === undefined) accepted.close()
+      else running.acceptPort(accepted)
     },
     drain: async () => {
       await running?.drain?.()

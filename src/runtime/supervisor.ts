@@ -6,18 +6,24 @@
  * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
  * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
  */
-import type { ResourceLimits } from 'node:worker_threads'
+import type { MessagePort, ResourceLimits } from 'node:worker_threads'
 import { backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorNames } from './actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from './placement.ts'
-import type { ActorSpec, Placer } from './program.ts'
+import type { ActorSpec } from './program.ts'
 import { RingMesh } from './ring-mesh.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { SystemLimits } from './system-options.ts'
 import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
-import { CallExpired, type RemoteControl, type ThreadStats } from './thread-control.ts'
+import {
+  CallExpired,
+  type RemoteControl,
+  type SupervisorControl,
+  type ThreadStats,
+  transferred
+} from './thread-control.ts'
 import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 
 export const supervisorDefaults = {
@@ -97,7 +103,7 @@ interface Slot {
   givenUp: boolean
 }
 
-export class Supervisor implements Placer {
+export class Supervisor implements SupervisorControl {
   readonly placement: Placement
   readonly #options: SupervisorOptions & typeof supervisorDefaults
   readonly #onEvent: OnRuntimeEvent
@@ -203,6 +209,12 @@ export class Supervisor implements Placer {
       return await this.#call(index, this.#options.callMs, control => control.stats()).catch(() => undefined)
     })
     return (await Promise.all(requested)).filter(stats => stats !== undefined)
+  }
+
+  async passPort (port: MessagePort, thread: ThreadIndex): Promise<void> {
+    if (this.#slots[thread]?.running !== true) return port.close()
+    await this.#call(thread, this.#options.callMs, control => control.acceptPort(transferred(port)))
+      .catch(() => port.close())
   }
 
   async setLogLevel (level: string): Promise<void> {

@@ -4,7 +4,7 @@ import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import type { MessagePort, Worker } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { LinkEnds } from './link.ts'
-import type { ActorSpec } from './program.ts'
+import type { ActorSpec, Placer } from './program.ts'
 import type { SystemLimits, SystemStats } from './system-options.ts'
 
 /** The cast is needed because the package's types describe a different module shape from the one that Node loads. */
@@ -15,6 +15,15 @@ export const expose = (target: object, port: MessagePort): void => Comlink.expos
 
 /** Returns a proxy for the object that the other side exposes. */
 export const remoteOf = <T>(port: MessagePort | Worker): Comlink.Remote<T> => Comlink.wrap<T>(endpointOf(port))
+
+/** Marks a port that is the argument of a call, so that it is transferred instead of copied. */
+export const transferred = (port: MessagePort): MessagePort => Comlink.transfer(port, [port as never])
+
+/** The methods that a thread calls on the supervisor. */
+export interface SupervisorControl extends Placer {
+  /** Passes a port to the program of a thread, or closes it if that fails. */
+  passPort(port: MessagePort, thread: ThreadIndex): Promise<void>
+}
 
 /** The data that a thread receives at startup. */
 export interface ThreadInit {
@@ -56,6 +65,7 @@ export interface ThreadControl {
   setLogLevel(level: string): Promise<void>
   /** Does nothing before `open`, whose own `init` is at least as new. */
   update(init: unknown): Promise<void>
+  acceptPort(port: MessagePort): Promise<void>
   drain(): Promise<void>
   /** @returns whether all actors have closed without an error */
   close(): Promise<boolean>

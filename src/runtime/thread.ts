@@ -3,12 +3,12 @@ import { getCompileCacheDir } from 'node:module'
 import { dirname } from 'node:path'
 import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
-import type { Placer } from './program.ts'
 import {
   CallExpired,
   expose,
   type RemoteControl,
   remoteOf,
+  type SupervisorControl,
   type ThreadControl,
   type ThreadInit,
   type WorkerData
@@ -40,7 +40,7 @@ export class Thread {
   #gone = false
   #error: Error | undefined
 
-  constructor (init: ThreadInit, placer: Placer, limits?: ResourceLimits) {
+  constructor (init: ThreadInit, placer: SupervisorControl, limits?: ResourceLimits) {
     this.thread = init.thread
     this.#words = new Int32Array(init.words)
     const { port1, port2 } = new MessageChannel()

@@ -1,12 +1,13 @@
 /**
  * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with
  * each Kafka client, also with one login over TLS, how librdkafka finds topics, all that a beanstalkd client can do,
- * and a short round of each trial of Kafka's ecosystem.
+ * and a short round of forced connection moves and of each trial of Kafka's ecosystem.
  */
 import { runTrials } from '../ecosystem/trials.ts'
 import { clients } from './clients.ts'
 import { jackd } from './jobs/clients.ts'
 import { runJobSuite } from './jobs/suite.ts'
+import { runMoves } from './moves/trial.ts'
 import { Results } from './results.ts'
 import { runSecuredSuite, shortRounds } from './secured/suite.ts'
 import { runSuite } from './suite.ts'
@@ -15,6 +16,7 @@ const results = new Results()
 await runSuite({ broker: undefined, clients, checks: ['quick', 'discovery'], fileBytes: 0 }, results)
 await runSecuredSuite(shortRounds, false, results)
 await runJobSuite({ server: undefined, clients: [jackd], checks: ['jobs'] }, results)
+await results.run('connections that are forced from thread to thread', async () => await runMoves(100))
 // The Python trials mostly wait, so they run beside the others.
 const short = { kills: 2, workers: 1, seed: 1 }
 await Promise.all([

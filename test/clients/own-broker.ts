@@ -13,14 +13,19 @@ export interface OwnBroker {
   readonly address: string
   /** HOST:PORT for clients of beanstalkd. */
   readonly jobsAddress: string
+  readonly pid: number
   stop(): Promise<void>
 }
 
 /** Starts it with its data in `directory` and more `flags`, and returns when it answers. */
-export async function startOwnBroker (directory: string, flags: readonly string[] = []): Promise<OwnBroker> {
+export async function startOwnBroker (
+  directory: string,
+  flags: readonly string[] = [],
+  nodeFlags: readonly string[] = []
+): Promise<OwnBroker> {
   const port = await freePort()
   const jobsPort = await freePort()
-  const [command, ...words] = startCommand()
+  const [command, ...words] = startCommand(undefined, nodeFlags)
   const server = await Server.start(
     {
       name: 'ringmq',
@@ -40,5 +45,10 @@ export async function startOwnBroker (directory: string, flags: readonly string[
     async () => await answersKafka(port),
     startsWithinMs
   )
-  return { address: `127.0.0.1:${port}`, jobsAddress: `127.0.0.1:${jobsPort}`, stop: async () => await server.stop() }
+  return {
+    address: `127.0.0.1:${port}`,
+    jobsAddress: `127.0.0.1:${jobsPort}`,
+    pid: server.pid,
+    stop: async () => await server.stop()
+  }
 }

@@ -2,6 +2,8 @@
 import type { Test } from 'tap'
 import { plainListener } from '../listeners.ts'
 import { partitionCodecs } from '../../src/actors/partition/codec.ts'
+import type { ListenerConfig } from '../../src/base/config/listeners.ts'
+import type { ReactorSecurity } from '../../src/broker/reactor-security.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import {
@@ -124,6 +126,8 @@ export class NetworkKit {
     /** In place of {@link linksId}. */
     links?: ActorId
     network?: Partial<KafkaServerOptions>
+    security?: Pick<ReactorSecurity, 'openRights' | 'secure'>
+    listener?: ListenerConfig
   }): Promise<NetworkKit> {
     const kit = new NetworkKit()
     await kit.#open(options)
@@ -173,6 +177,7 @@ export class NetworkKit {
         groups: groupsId,
         links: options.links ?? linksId,
         runtime: this.system,
+        openRights: options.security?.openRights,
         credits: new Credits({ countMax: 8192, bytesMax: 8 << 20 })
       })
       const kafka = new KafkaServer({
@@ -188,6 +193,7 @@ export class NetworkKit {
         ...options.network
       }, {
         gateway,
+        ...options.security?.secure(gateway, this.metrics, 32 << 20),
         reader: { ...noReader, ...reader },
         http: { serve: connection => connection.destroy('http') },
         metrics: this.metrics,
@@ -202,7 +208,7 @@ export class NetworkKit {
       port: 0,
       reusePort: false,
       onError: () => {},
-      accept: (handle, remote) => this.kafka.accept(handle, remote, plainListener)
+      accept: (handle, remote) => this.kafka.accept(handle, remote, options.listener ?? plainListener)
     })
   }
 

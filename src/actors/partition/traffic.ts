@@ -1,6 +1,9 @@
 /**
  * Counts which threads a partition's requests come from, and decides whether the partition should move. A request that
  * stays on its thread costs a fraction of one that wakes another thread.
+ *
+ * A connection that can move does so after far fewer requests than these windows hold. A partition therefore follows
+ * only the connections that stay, and the two do not chase each other.
  */
 import type { ThreadIndex } from '../../base/domain/ids.ts'
 

@@ -163,6 +163,7 @@ export const metrics = {
   bytesOut: counter('sent_bytes_total', 'Bytes written to connections', { perThread: true }),
   connections: gauge('connections', 'Open connections', { perThread: true }),
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
+  connectionMoves: counter('connection_moves_total', 'Connections moved to another thread'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
   tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
   tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),

@@ -7,6 +7,7 @@ import { defaultJobsListenerName } from '../../base/config/listener-names.ts'
 import { type ListenerConfig, listenersOf } from '../../base/config/listeners.ts'
 import { version } from '../../base/package-version.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { movesProblem } from '../../broker/moves-problem.ts'
 import { programName, shellWord } from '../command-line.ts'
 
 export function banner (config: BrokerConfig, broker: Broker): string {
@@ -22,6 +23,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  data     ${config.dataDir === 'memory' ? 'in memory, gone when this process ends' : resolve(config.dataDir)}`,
     `  flush    ${config.logFlush}`,
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
+    ...threads === 1 ? [] : [`  clients  ${movesText(config)}`],
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
     `  health   curl http://${here}/health`,
     ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>
@@ -38,6 +40,11 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  ${programName} produce --topic demo --message 'hello' --count 5${target}`,
     `  ${programName} consume --topic demo${target}`
   ].join('\n')
+}
+
+function movesText (config: BrokerConfig): string {
+  const problem = movesProblem(config)
+  return problem === undefined ? 'move to the thread of their partitions' : `stay on their thread, because ${problem}`
 }
 
 function policy ({ tls, login, principal, mechanisms, certificate }: ListenerConfig): string {

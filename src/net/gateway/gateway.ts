@@ -97,6 +97,11 @@ export interface Waiter {
   waitsToBegin: boolean
 }
 
+/** Counts the actors to which the requests of one client go. */
+export interface RequestTally {
+  count(target: ActorId): void
+}
+
 export interface TimeWaiter {
   timeUp(): void
 }
@@ -130,6 +135,8 @@ export class Gateway implements Actor {
   logins: Logins | undefined
   /** Undefined if security is off. */
   quotas: Quotas | undefined
+  /** Set while a server handles a request of a client whose connection can move to another thread. */
+  tally: RequestTally | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -282,6 +289,7 @@ export class Gateway implements Actor {
       requester.handleResponse(part, tooManyInFlight)
       return 0
     }
+    this.tally?.count(target)
     const correlation = this.#inFlight.add(requester, part, target, bytes)
     const message = request as { -readonly [K in keyof Request]: Request[K] }
     message.replyTo = this.self

@@ -4,7 +4,7 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import { type MetricRow, metrics, quotaNames } from '../../base/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'
-import { hostOf } from '../../security/caller.ts'
+import { type Caller, hostOf } from '../../security/caller.ts'
 import { ConnectionCounts, type Counts } from '../../security/connection-counts.ts'
 import type { QuotaName } from '../../security/quota.ts'
 import { QuotaBuckets, type Spending } from '../../security/quota-buckets.ts'
@@ -41,6 +41,8 @@ export interface QuotasParts {
 
 const reportMs = 100
 
+const addressKey = (host: string): string => `ip ${host}`
+
 export class Quotas implements ThrottleHost {
   readonly #parts: QuotasParts
   readonly #buckets = new QuotaBuckets()
@@ -74,11 +76,19 @@ export class Quotas implements ThrottleHost {
       this.countThrottle(rate.name)
       return `the quota connection_creation_rate of the address is exceeded: ${rate.value} per second`
     }
-    const key = `ip ${host}`
+    const key = addressKey(host)
     const rejection = this.addConnection(key, limits.get('ringmq.connections'))
     if (rejection !== undefined) return rejection
     if (rate !== undefined) this.charge(rate, 1)
     return new Throttle(this, key, resume)
+  }
+
+  /** As {@link open}, for a connection that another thread has admitted. No limit applies to it a second time. */
+  reopen ({ host, principal }: Caller, throttleMs: number, resume: () => void): Throttle {
+    this.addConnection(addressKey(host), undefined)
+    const throttle = new Throttle(this, addressKey(host), resume)
+    throttle.restore(principal, throttleMs)
+    return throttle
   }
 
   receive ({ from, spent, connections, isComplete }: QuotaReport): void {

@@ -71,6 +71,10 @@ export class SecurityCache {
     return this.#tables.users.get(user)?.credentials[mechanism]
   }
 
+  epochOf (user: string): number | undefined {
+    return this.#tables.users.get(user)?.epoch
+  }
+
   /** Calls `listener` after each change, until the gateway ends. */
   onChange (listener: (change: SecurityChange) => void): void {
     this.#listeners.push(listener)

@@ -65,6 +65,14 @@ export class Throttle {
     return rejection
   }
 
+  /** Takes the place of {@link logIn} for a connection that comes from another thread. */
+  restore (principal: string, remainingMs: number): void {
+    this.#principal = principal
+    this.#host.addConnection(principal, undefined)
+    this.#counted.push(principal)
+    if (remainingMs > 0) this.#untilMs = this.#host.nowMs() + remainingMs
+  }
+
   /** Selects the quotas for a request. Returns whether there are any. */
   select (clientId: string): boolean {
     const { revision, stored } = this.#host

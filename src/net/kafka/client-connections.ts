@@ -4,13 +4,15 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
-import type { ClientSockets } from '../client-socket.ts'
+import { type ClientSockets, nodeSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
 import { type FrameMemory, FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { KafkaLogins } from './login/kafka-logins.ts'
+import { ConnectionMoves, type MoveOptions, type Parcel } from './moves/connection-moves.ts'
+import { type MovedSession, restoreSession } from './moves/moved-session.ts'
 import { Session, type SessionHost } from './session.ts'
 import { SurplusConnections } from './surplus-connections.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
@@ -28,6 +30,8 @@ export interface ConnectionOptions extends ConnectionCapacity {
   readonly surplusMax: number
   readonly idleMs: number
   readonly requestMemoryBytes: number
+  /** If absent, connections stay on this thread. */
+  readonly moves?: MoveOptions | undefined
 }
 
 export interface ConnectionParts {
@@ -41,6 +45,7 @@ export interface ConnectionParts {
 }
 
 export class ClientConnections {
+  readonly moves: ConnectionMoves | undefined
   readonly #options: ConnectionOptions
   readonly #parts: ConnectionParts
   readonly #host: SessionHost
@@ -65,6 +70,14 @@ export class ClientConnections {
       countMax: options.surplusMax,
       metrics: parts.metrics,
       logger: parts.logger
+    })
+    this.moves = options.moves && new ConnectionMoves(options.moves, {
+      gateway: parts.gateway,
+      sockets: parts.sockets ?? nodeSockets,
+      metrics: parts.metrics,
+      connectionsMax: options.connectionsMax,
+      connectionCount: () => this.count,
+      adopt: parcel => this.#adopt(parcel)
     })
   }
 
@@ -91,7 +104,8 @@ export class ClientConnections {
     now: number,
     thread: ThreadAddresses | undefined
   ): void {
-    let shortage = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
+    const count = this.#sessions.size - this.#surplus.count + (this.moves?.balance ?? 0)
+    let shortage = rejectionOf(handle, count, this.#options)
     // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
     if (shortage !== undefined && this.#parts.logins?.makeRoom() === true) {
       shortage = rejectionOf(handle, 0, this.#options)
@@ -103,6 +117,19 @@ export class ClientConnections {
     session.thread = thread
     if (typeof admitted === 'object') session.throttle = admitted
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
+    else if (thread === undefined && !session.connection.channel.isTls) this.moves?.watch(session)
+  }
+
+  /** Continues a session that another thread has sent. */
+  #adopt ({ handle, unread, session: moved }: Parcel): void {
+    const { gateway } = this.#parts
+    // Begin a turn, because `gateway.now` can be seconds old on an idle thread.
+    gateway.turnEnd()
+    const listener = this.#options.moves!.listeners.find(({ name }) => name === moved.listener)!
+    const session = this.#open(this.#host, handle, moved.remote, listener, moved)
+    session.connection.lastActiveMs = gateway.now
+    this.moves!.watch(session, moved.itinerary)
+    session.connection.continueWith(unread)
   }
 
   /** Closes a connection that arrives while the broker is stopping. */
@@ -110,12 +137,12 @@ export class ClientConnections {
     this.#open(this.#host, handle, remote, listener).connection.destroy(stopReason)
   }
 
-  #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig): Session {
+  #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig, moved?: MovedSession): Session {
     const { gateway, logins } = this.#parts
     // No Kafka request fits into zero bytes, so only HTTP gets through.
     const limits = listener.protocol === 'http' ? { ...this.#options.limits, requestBytesMax: 0 } : this.#options.limits
-    const create = (pool: FrameMemory): Session =>
-      new Session(host, gateway, this.#writer, listener, owner => new Connection({
+    const create = (pool: FrameMemory): Session => {
+      const session = new Session(host, gateway, this.#writer, listener, owner => new Connection({
         id: this.#next++,
         handle,
         remote,
@@ -126,9 +153,13 @@ export class ClientConnections {
         joiner: this.#joiner,
         sockets: this.#parts.sockets
       }))
-    const session = (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create)) ?? create(this.#pool)
+      if (moved !== undefined) restoreSession(session, moved, gateway)
+      return session
+    }
+    const session = (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create, moved?.login)) ??
+      create(this.#pool)
     this.#sessions.add(session)
-    this.#parts.metrics.add(metrics.connectionsOpened)
+    if (moved === undefined) this.#parts.metrics.add(metrics.connectionsOpened)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     return session
   }
@@ -136,6 +167,7 @@ export class ClientConnections {
   closed (session: Session, now: number): void {
     const { connection } = session
     this.#sessions.delete(session)
+    this.moves?.closed(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(connection)
     logClosed(this.#warnings, connection, now, 'connection closed')
@@ -143,6 +175,7 @@ export class ClientConnections {
 
   /** Stops reading from all connections, and tells waiting requests to respond now if they can. */
   pause (): void {
+    this.moves?.stop()
     for (const session of this.#sessions) {
       session.connection.pause()
       session.stopWaiting()
@@ -152,6 +185,8 @@ export class ClientConnections {
   /** Closes all connections after the responses that are already encoded. */
   end (): void {
     for (const { connection } of this.#sessions) connection.end(stopReason)
+    // This comes last, because a session whose move ends would otherwise begin the requests that it has held back.
+    this.moves?.stop()
   }
 
   /** Closes the connections that are idle or that send a request too slowly. */

@@ -52,6 +52,12 @@ export function fetchTargets (topics: Request['topics']): Map<string, FetchTarge
   return targets
 }
 
+export interface SavedFetchSession {
+  readonly id: number
+  readonly epoch: number
+  readonly targets: Map<string, FetchTarget>
+}
+
 export class FetchSession {
   readonly id: number
   /** The epoch that the client's next request must have. */
@@ -63,6 +69,17 @@ export class FetchSession {
   constructor (id: number, targets: Map<string, FetchTarget>) {
     this.id = id
     this.#targets = targets
+  }
+
+  static restore ({ id, epoch, targets }: SavedFetchSession): FetchSession {
+    const session = new FetchSession(id, targets)
+    session.epoch = epoch
+    return session
+  }
+
+  /** Returns the session as plain data, for another thread. */
+  save (): SavedFetchSession {
+    return { id: this.id, epoch: this.epoch, targets: this.#targets }
   }
 
   /** Applies an incremental request. */

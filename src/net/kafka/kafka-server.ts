@@ -130,6 +130,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       this.metrics.add(metrics.malformedFrames)
       session.connection.destroy(`malformed request: ${error.message}`)
       return false
+    } finally {
+      this.gateway.tally = undefined
     }
   }
 
@@ -148,6 +150,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     session.login?.limitWait(request)
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
+    this.gateway.tally = session.affinity
     const isTaken = session.throttle?.select(header.clientId ?? '') === true
       ? handleWithQuotas(handler, exchange, request, this, end - start)
       : handler(exchange, request, this)
@@ -156,6 +159,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       return false
     }
     session.begin(exchange)
+    const wanted = session.affinity?.choose(this.gateway.now)
+    if (wanted !== undefined) this.connections.moves!.consider(session, wanted)
     if (api === apis.produce || api === apis.fetch) this.recordRequests++
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))
     return true

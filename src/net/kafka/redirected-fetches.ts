@@ -9,15 +9,19 @@ const partitionsMax = 10_000
 
 export class RedirectedFetches {
   /** The time of each redirect, oldest first. */
-  readonly #sentAt = new Map<string, number>()
+  readonly sentAt: Map<string, number>
+
+  constructor (sentAt = new Map<string, number>()) {
+    this.sentAt = sentAt
+  }
 
   /** Returns whether the client may be redirected now, and if so records the redirect. */
   sends (partition: string, now: number): boolean {
-    const sentAt = this.#sentAt.get(partition)
+    const sentAt = this.sentAt.get(partition)
     if (sentAt !== undefined && now - sentAt < stayMs) return false
-    this.#sentAt.delete(partition)
-    if (this.#sentAt.size === partitionsMax) this.#sentAt.delete(this.#sentAt.keys().next().value!)
-    this.#sentAt.set(partition, now)
+    this.sentAt.delete(partition)
+    if (this.sentAt.size === partitionsMax) this.sentAt.delete(this.sentAt.keys().next().value!)
+    this.sentAt.set(partition, now)
     return true
   }
 }

@@ -9,6 +9,7 @@ import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import type { FetchSession } from './fetch-session.ts'
+import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 import { throttleResponse } from './throttling.ts'
@@ -37,15 +38,26 @@ export interface SessionHost {
   handleClosed(session: Session): void
 }
 
+/** A completed login as plain data, for another thread. */
+export interface SavedLogin {
+  /** The monotonic time from which only a new login is accepted. */
+  readonly expiresAt: number
+  /** Tells whether the user has been disconnected since. */
+  readonly epoch: string | number | undefined
+}
+
 /** The login of a session, unless security is off. */
 export interface SessionLogin {
   /** Sees a frame before it is decoded. Returns undefined to let it pass, and otherwise as `handleFrame`. */
   intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
   /** Shortens a long poll, so that it ends when the login expires. */
   limitWait(request: { maxWaitMs?: number }): void
+  /** Returns undefined while the client is logging in. */
+  save(): SavedLogin | undefined
   closed(): void
 }
 
+/** A field that outlives a request must also be in moves/moved-session.ts, or a move to another thread loses it. */
 export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
   /** The listener that accepted the connection. */
@@ -58,8 +70,12 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   #stalled = false
   #fetches = 0
   #largeResponse = false
+  /** Set while the session begins no requests, because it is about to move. */
+  #onProgress: (() => void) | undefined
+  /** Undefined if the connection cannot move to another thread. */
+  affinity: Affinity | undefined
   fetchSession: FetchSession | undefined
-  readonly redirectedFetches = new RedirectedFetches()
+  redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
   /** The identity of the client. It is final before the first request reaches a handler. */
   caller: Caller
@@ -138,7 +154,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
   admits (): boolean {
     if (this.isThrottled) return false
-    if (this.#exchanges.count < exchangesMax && !this.#largeResponse) return true
+    if (this.#exchanges.count < exchangesMax && !this.#largeResponse && this.#onProgress === undefined) return true
     this.#stalled = true
     return false
   }
@@ -223,7 +239,23 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.connection.end(reason)
   }
 
+  /** Begins no more requests until {@link carryOn}, and calls `onProgress` whenever responses have been sent. */
+  settle (onProgress: () => void): void {
+    this.#onProgress = onProgress
+  }
+
+  /** Whether no request is in flight, and the kernel has all responses. */
+  get isSettled (): boolean {
+    return this.#exchanges.count === 0 && this.#fetches === 0 && this.connection.isFlushed
+  }
+
+  carryOn (): void {
+    this.#onProgress = undefined
+    this.#resume()
+  }
+
   #resume (): void {
+    if (this.#onProgress !== undefined) return this.#onProgress()
     if (!this.#stalled) return
     this.#stalled = false
     this.connection.resume()

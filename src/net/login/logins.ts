@@ -67,6 +67,8 @@ export interface AttemptOptions {
 export interface Users extends StoredUsers {
   /** Whether the controller has confirmed the users since this broker started. */
   readonly isCurrent: boolean
+  /** Returns a number that changes when the user is disconnected, or undefined if there is no such user. */
+  epochOf(user: string): number | undefined
   onChange(listener: (change: Readonly<Record<'users' | 'disconnected', ReadonlySet<string>>>) => void): void
 }
 
@@ -166,12 +168,20 @@ export class Logins {
    * @returns a function to call when the connection closes
    */
   watch ({ principal, mechanism }: Caller, close: Close): () => void {
-    if (mechanism !== 'PLAIN' && !isScram(mechanism)) return () => {}
+    if (!usesPassword(mechanism)) return () => {}
     const all = this.#watched.get(principal) ?? new Set()
     this.#watched.set(principal, all.add(close))
     return () => {
       if (all.delete(close) && all.size === 0) this.#watched.delete(principal)
     }
+  }
+
+  /** Returns a value that changes whenever {@link watch} would close the caller's connections. */
+  epochOf ({ principal, mechanism }: Caller): string | number | undefined {
+    if (!usesPassword(mechanism)) return undefined
+    return principal === adminPrincipal
+      ? this.#parts.files.current.adminVerifiers?.join()
+      : this.#parts.users.epochOf(principal.slice(principalOf('').length))
   }
 
   #disconnect (user: string, reason: string): void {
@@ -284,6 +294,8 @@ export class Logins {
 }
 
 const overloaded: Verdict = { principal: '', failure: 'too many logins are waiting', isTemporary: true }
+
+const usesPassword = (mechanism: LoginMechanism): boolean => mechanism === 'PLAIN' || isScram(mechanism)
 
 function withMessage (result: LoginResult, message: Uint8Array): SaslStep {
   return result.kind === 'accepted' ? { ...result, message } : result

@@ -1,7 +1,7 @@
 /** Gives each Kafka connection of a thread its login. This module is loaded only if security is not off. */
 import { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
 import type { FrameMemory } from '../../frame-pool.ts'
-import type { Session } from '../session.ts'
+import type { SavedLogin, Session } from '../session.ts'
 import { messageBytesMax, SaslLogin, type SaslParts } from './sasl-login.ts'
 import { type StrangerLimits, Strangers } from './strangers.ts'
 
@@ -18,11 +18,14 @@ export class KafkaLogins {
     this.#parts = { ...parts, strangers, memory: new RequestMemory(requestMemoryBytes) }
   }
 
-  /** @param create  creates the session, whose connection must take its buffers from the given memory */
-  open (create: (memory: FrameMemory) => Session): Session {
+  /**
+   * @param create  creates the session, whose connection must take its buffers from the given memory
+   * @param saved   the login of a session that comes from another thread
+   */
+  open (create: (memory: FrameMemory) => Session, saved?: SavedLogin): Session {
     const memory = new ConnectionMemory(this.#parts.memory.strangers)
     const session = create(memory)
-    session.login = new SaslLogin(session, memory, this.#parts)
+    session.login = new SaslLogin(session, memory, this.#parts, saved)
     return session
   }
 

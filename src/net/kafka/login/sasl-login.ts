@@ -23,7 +23,7 @@ import { adminPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Accepted, Conversation, Logins, SaslStep } from '../../login/logins.ts'
 import type { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
-import { Exchange, type Session, type SessionLogin } from '../session.ts'
+import { Exchange, type SavedLogin, type Session, type SessionLogin } from '../session.ts'
 import type { Strangers } from './strangers.ts'
 
 /** Large enough for a token with many groups. */
@@ -71,12 +71,19 @@ export class SaslLogin implements SessionLogin {
   /** The monotonic time from which only a new login is accepted. */
   #expiresAt = Infinity
 
-  /** @param memory  the connection's memory, which begins with the strangers' pool */
-  constructor (session: Session, memory: ConnectionMemory, parts: SaslParts) {
+  /**
+   * @param memory  the connection's memory, which begins with the strangers' pool
+   * @param saved   the login of a session that comes from another thread, and already has its caller
+   */
+  constructor (session: Session, memory: ConnectionMemory, parts: SaslParts, saved?: SavedLogin) {
     const { connection, listener } = session
     this.#session = session
     this.#memory = memory
     this.#parts = parts
+    if (saved !== undefined) {
+      this.#restore(saved)
+      return
+    }
     const caller = parts.logins.identify(connection, listener)
     if (caller.mechanism !== 'none' || listener.login !== 'required') {
       // The first request may be a large one, so the memory cannot wait for it.
@@ -113,6 +120,11 @@ export class SaslLogin implements SessionLogin {
   limitWait (request: { maxWaitMs?: number }): void {
     if (this.#expiresAt === Infinity || request.maxWaitMs === undefined) return
     request.maxWaitMs = Math.min(request.maxWaitMs, Math.max(0, this.#remainingMs))
+  }
+
+  save (): SavedLogin | undefined {
+    if (!this.#isLoggedIn || this.#conversation !== undefined) return undefined
+    return { expiresAt: this.#expiresAt, epoch: this.#parts.logins.epochOf(this.#session.caller) }
   }
 
   closed (): void {
@@ -209,6 +221,15 @@ export class SaslLogin implements SessionLogin {
   }
 
   // ---- results
+
+  /** A revocation closes only the connections that a thread watches, so it misses those in transit. */
+  #restore ({ expiresAt, epoch }: SavedLogin): void {
+    const { caller, connection } = this.#session
+    if (epoch !== this.#parts.logins.epochOf(caller)) return connection.destroy('the user was deleted or disconnected')
+    this.#expiresAt = expiresAt
+    this.#lendAs(caller)
+    this.#admit(caller)
+  }
 
   #accept ({ caller, expiresAtMs }: Accepted): void {
     const { clock, reauthMs } = this.#parts

@@ -1,0 +1,23 @@
+/** Connects the moves of a thread's connections to the runtime and to the other threads' metrics. */
+import type { ThreadIndex } from '../base/domain/ids.ts'
+import { metricRows, metrics } from '../base/metrics/metrics.ts'
+import type { MoveOptions } from '../net/kafka/moves/connection-moves.ts'
+import { threadOf } from '../runtime/placement.ts'
+import type { ThreadContext } from '../runtime/program.ts'
+import type { ReactorInit } from './actor-specs.ts'
+
+/** Returns undefined if connections stay on the thread that accepts them. */
+export function moveOptions (context: ThreadContext<ReactorInit>): MoveOptions | undefined {
+  const { init: { guestTable, listenerConfigs, metrics: words }, system, thread, threads, openPort } = context
+  if (guestTable === undefined || openPort === undefined) return undefined
+  const [, ...rows] = metricRows(words)
+  return {
+    thread,
+    threads,
+    guestTable,
+    listeners: listenerConfigs,
+    threadOf: actor => threadOf(system.placement.lookup(actor)),
+    utilizationOf: other => rows[other]!.at(metrics.loopUtilization),
+    openPort: other => openPort(other as ThreadIndex)
+  }
+}

@@ -1,0 +1,67 @@
+/** Watches to which threads one connection's requests go, and decides when the connection should move. */
+import type { ActorId } from '../../../base/domain/ids.ts'
+import type { RequestTally } from '../../gateway/gateway.ts'
+
+/** The number of client requests after which the tally is evaluated. */
+const windowRequests = 32
+/** A connection that takes longer to fill a window, such as one with only heartbeats, costs too little to move. */
+const windowMsMax = 10_000
+/** The lead that one thread needs over all others together, as a share of the window. 90% of the requests give it. */
+const leadMin = 0.8
+/** The time after a first attempt to move in which there is no other. It doubles with each attempt. */
+const firstStayMs = 1000
+const stayMsMax = 64_000
+
+/** The part of an affinity that moves with its connection. */
+export interface Itinerary {
+  /** The thread that accepted the connection. */
+  readonly home: number
+  /** The monotonic time before which the connection does not move. */
+  readonly stayUntil: number
+  readonly nextStayMs: number
+}
+
+export const itineraryFrom = (home: number): Itinerary => ({ home, stayUntil: 0, nextStayMs: firstStayMs })
+
+export class Affinity implements RequestTally {
+  itinerary: Itinerary
+  readonly #threadOf: (actor: ActorId) => number
+  #windowStart: number
+  #clientRequests = 0
+  #actorRequests = 0
+  /** The state of Boyer and Moore's majority vote, which needs no counter for each thread. */
+  #candidate = -1
+  #lead = 0
+
+  constructor (itinerary: Itinerary, threadOf: (actor: ActorId) => number, now: number) {
+    this.itinerary = itinerary
+    this.#threadOf = threadOf
+    this.#windowStart = now
+  }
+
+  count (target: ActorId): void {
+    const thread = this.#threadOf(target)
+    if (this.#lead === 0) this.#candidate = thread
+    this.#lead += thread === this.#candidate ? 1 : -1
+    this.#actorRequests++
+  }
+
+  /**
+   * Counts a client request. At the end of a window in which the connection may move, returns the thread that got
+   * nearly all of its work, if there is one. That may be the connection's own thread.
+   */
+  choose (now: number): number | undefined {
+    if (++this.#clientRequests < windowRequests) return undefined
+    const isClear = this.#lead >= leadMin * Math.max(this.#actorRequests, windowRequests)
+    const isBusy = now - this.#windowStart <= windowMsMax
+    this.#clientRequests = this.#actorRequests = this.#lead = 0
+    this.#windowStart = now
+    return isClear && isBusy && now >= this.itinerary.stayUntil ? this.#candidate : undefined
+  }
+
+  /** Called for each attempt to move, whatever its outcome. */
+  extendStay (now: number): void {
+    const { home, nextStayMs } = this.itinerary
+    this.itinerary = { home, stayUntil: now + nextStayMs, nextStayMs: Math.min(2 * nextStayMs, stayMsMax) }
+  }
+}

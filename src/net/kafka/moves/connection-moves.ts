@@ -1,0 +1,185 @@
+/**
+ * Moves Kafka connections to the thread that gets nearly all of their requests, so that these stop crossing threads.
+ *
+ * ```
+ *  source                                      target
+ *  opens a port to the target  ------------->  reserves a place, or closes the port
+ *  begins no more requests     <- reserved --
+ *  requests in flight complete
+ *  closes its socket           -- parcel --->  opens the socket, checks the login, handles the unread bytes
+ * ```
+ * Each move has its own port, and closing the port ends the move at any step. A thread that dies closes its ports, and
+ * Node closes a socket that is left in one. Only one thread has the socket at a time, so no request is served twice.
+ */
+import type { ListenerConfig } from '../../../base/config/listeners.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
+import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
+import type { ClientSockets } from '../../client-socket.ts'
+import type { Gateway } from '../../gateway/gateway.ts'
+import type { Session } from '../session.ts'
+import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
+import { Guests } from './guests.ts'
+import { type MovedSession, saveSession } from './moved-session.ts'
+import { ThreadLoads } from './thread-loads.ts'
+
+/** The time that the source waits for a reservation. It serves the connection meanwhile. */
+const reserveMsMax = 1000
+/** The time that the requests in flight have to complete. Later requests wait, so this bounds their delay. */
+const settleMsMax = 250
+/** Far above the source's two limits, because a parcel that arrives after this time loses its connection. */
+const reservationMs = 15_000
+const departuresMax = 32
+/** A thread takes connections only while it serves less than this part of its share of `max_connections`. */
+const connectionsShareMax = 0.8
+
+/** The subset of Node's `MessagePort` that a move uses. Closing either end closes both. */
+export interface MovePort {
+  postMessage(message: unknown, transferList: never[]): void
+  once(event: 'message' | 'close', listener: (message: any) => void): unknown
+  close(): void
+}
+
+export interface MoveOptions {
+  readonly thread: number
+  readonly threads: number
+  /** See guests.ts. */
+  readonly guestTable: SharedArrayBuffer
+  readonly listeners: readonly ListenerConfig[]
+  threadOf(actor: ActorId): number
+  utilizationOf(thread: number): number
+  /** Returns a port whose other end is passed to {@link ConnectionMoves.reserve} on that thread. */
+  openPort(thread: number): MovePort
+}
+
+export interface Parcel {
+  readonly handle: unknown
+  /** The bytes that the source has read but not handled. */
+  readonly unread: Uint8Array
+  readonly session: MovedSession
+}
+
+export interface MoveParts {
+  readonly gateway: Gateway
+  readonly sockets: ClientSockets
+  readonly metrics: MetricRow
+  readonly connectionsMax: number
+  connectionCount(): number
+  /** Starts the session of a connection that has arrived. */
+  adopt(parcel: Parcel): void
+}
+
+export class ConnectionMoves {
+  readonly #options: MoveOptions
+  readonly #parts: MoveParts
+  readonly #guests: Guests
+  readonly #loads: ThreadLoads
+  /** The functions that end the moves from this thread. */
+  readonly #departures = new Map<Session, () => void>()
+  readonly #reservations = new Set<MovePort>()
+  #isStopped = false
+
+  constructor (options: MoveOptions, parts: MoveParts) {
+    this.#options = options
+    this.#parts = parts
+    this.#guests = new Guests(options.guestTable, options.thread, options.threads)
+    this.#loads = new ThreadLoads(options.thread, options.utilizationOf)
+  }
+
+  /** The number to add to this thread's connections to get those that count towards its `max_connections`. */
+  get balance (): number {
+    return this.#guests.away - this.#guests.count
+  }
+
+  /** Lets a session move from now on. @param itinerary  set if the session comes from another thread */
+  watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
+    session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#parts.gateway.now)
+    this.#guests.change(itinerary.home, 1)
+  }
+
+  closed (session: Session): void {
+    this.#departures.get(session)?.()
+    // After a stop, the row of the table may already belong to the next incarnation of the network actor.
+    if (session.affinity !== undefined && !this.#isStopped) this.#guests.change(session.affinity.itinerary.home, -1)
+  }
+
+  /** Ends all moves, and begins no more. Connections that have not left stay here. */
+  stop (): void {
+    this.#isStopped = true
+    for (const end of this.#departures.values()) end()
+    for (const port of this.#reservations) port.close()
+  }
+
+  // ---- the source
+
+  /** Called when {@link Affinity.choose} has named the thread that gets a session's requests. */
+  consider (session: Session, wanted: number): void {
+    if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
+    const { home } = session.affinity!.itinerary
+    if (wanted !== this.#options.thread) {
+      if (this.#loads.takes(wanted)) this.#depart(session, wanted)
+    } else if (home !== wanted && this.#loads.sendsBack(home, this.#guests.count, this.#parts.gateway.now)) {
+      this.#depart(session, home)
+    }
+  }
+
+  #depart (session: Session, to: number): void {
+    const { gateway, sockets } = this.#parts
+    const port = this.#options.openPort(to)
+    const isOn = (): boolean => this.#departures.get(session) === end
+    const end = (): void => {
+      if (!isOn()) return
+      this.#departures.delete(session)
+      cancelDeadline()
+      port.close()
+      session.carryOn()
+    }
+    const sendIfSettled = (): void => {
+      if (!isOn() || !session.isSettled) return
+      this.#send(session, port)
+      end()
+    }
+    let cancelDeadline = sockets.later(reserveMsMax, end)
+    this.#departures.set(session, end)
+    session.affinity!.extendStay(gateway.now)
+    port.once('close', end)
+    port.once('message', () => {
+      if (!isOn()) return
+      cancelDeadline()
+      cancelDeadline = sockets.later(settleMsMax, end)
+      // A session may report progress from within a read of its socket, where the socket cannot be taken away.
+      session.settle(() => sockets.afterTurn(sendIfSettled))
+      sendIfSettled()
+    })
+  }
+
+  #send (session: Session, port: MovePort): void {
+    const moved = saveSession(session, this.#parts.gateway)
+    if (moved === undefined) return
+    session.connection.transfer((handle, unread) => {
+      port.postMessage({ handle, unread, session: moved } satisfies Parcel, [handle as never])
+    })
+  }
+
+  // ---- the target
+
+  /** Answers another thread that wants to send a connection through this port. */
+  reserve (port: MovePort): void {
+    const { gateway, sockets, connectionsMax, connectionCount } = this.#parts
+    const isReady = !this.#isStopped && gateway.isReady && gateway.logins?.isReady !== false
+    if (!isReady || connectionCount() + this.#reservations.size >= connectionsShareMax * connectionsMax) {
+      return port.close()
+    }
+    const cancelDeadline = sockets.later(reservationMs, () => port.close())
+    this.#reservations.add(port)
+    port.once('close', () => {
+      this.#reservations.delete(port)
+      cancelDeadline()
+    })
+    port.once('message', (parcel: Parcel) => {
+      this.#reservations.delete(port)
+      this.#parts.metrics.add(metrics.connectionMoves)
+      this.#parts.adopt(parcel)
+    })
+    port.postMessage('reserved', [])
+  }
+}

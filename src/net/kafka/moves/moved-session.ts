@@ -1,0 +1,68 @@
+/** The state of a session as plain data, with which another thread continues it. */
+import type { Caller } from '../../../security/caller.ts'
+import type { Gateway } from '../../gateway/gateway.ts'
+import { FetchSession, type SavedFetchSession } from '../fetch-session.ts'
+import { RedirectedFetches } from '../redirected-fetches.ts'
+import type { SavedLogin, Session } from '../session.ts'
+import type { Itinerary } from './affinity.ts'
+
+export interface MovedSession {
+  readonly remote: string
+  /** The name of the listener. */
+  readonly listener: string
+  readonly itinerary: Itinerary
+  readonly caller: Caller
+  /** Undefined if security is off. */
+  readonly login: SavedLogin | undefined
+  /** The time until the connection's throttle ends. */
+  readonly throttleMs: number
+  /** Transaction coordinators tell late requests by this time, so it must not change. */
+  readonly openedAt: number
+  readonly clientId: string | null
+  readonly takesHints: boolean
+  readonly patternsSkipInternal: boolean
+  readonly hasFetchedInternal: boolean
+  readonly redirects: Map<string, number>
+  readonly fetchSession: SavedFetchSession | undefined
+  /** The version of the ACLs that allowed the partitions of the fetch session. */
+  readonly securityVersion: number | undefined
+}
+
+/** Returns undefined while the client is logging in. */
+export function saveSession (session: Session, { security }: Gateway): MovedSession | undefined {
+  const login = session.login?.save()
+  if (session.login !== undefined && login === undefined) return undefined
+  return {
+    remote: session.connection.remote,
+    listener: session.listener.name,
+    itinerary: session.affinity!.itinerary,
+    caller: session.caller,
+    login,
+    throttleMs: session.throttle?.remainingMs ?? 0,
+    openedAt: session.openedAt,
+    clientId: session.clientId,
+    takesHints: session.takesHints,
+    patternsSkipInternal: session.patternsSkipInternal,
+    hasFetchedInternal: session.hasFetchedInternal,
+    redirects: session.redirectedFetches.sentAt,
+    fetchSession: session.fetchSession?.save(),
+    securityVersion: security?.tables.version
+  }
+}
+
+/** Restores all but the login and the itinerary. */
+export function restoreSession (session: Session, moved: MovedSession, { security, quotas }: Gateway): void {
+  const { caller, fetchSession } = moved
+  session.caller = caller
+  session.throttle = quotas?.reopen(caller, moved.throttleMs, () => session.connection.resume())
+  session.openedAt = moved.openedAt
+  session.clientId = moved.clientId
+  session.takesHints = moved.takesHints
+  session.patternsSkipInternal = moved.patternsSkipInternal
+  session.hasFetchedInternal = moved.hasFetchedInternal
+  session.redirectedFetches = new RedirectedFetches(moved.redirects)
+  // A revocation misses a connection in transit. Without its fetch session, the client names its partitions again.
+  if (fetchSession !== undefined && moved.securityVersion === security?.tables.version) {
+    session.fetchSession = FetchSession.restore(fetchSession)
+  }
+}

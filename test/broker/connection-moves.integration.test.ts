@@ -1,0 +1,52 @@
+/** Connections and partitions of a broker with two threads find each other. */
+import t, { type Test } from 'tap'
+import type { Broker, BrokerOptions } from '../../src/index.ts'
+import { canTransferSockets } from '../../src/net/socket-transfer.ts'
+import { until } from '../until.ts'
+import { openBroker, openClient, temporaryFolder } from './kit.ts'
+import type { RawClient } from './raw-client.ts'
+import { append, batchOf, createTopic, whenLed } from './requests.ts'
+
+t.setTimeout(600_000)
+
+const skip = !canTransferSockets() && 'this Node cannot transfer sockets'
+const batch = batchOf(['paid'])
+
+async function open (t: Test, options: BrokerOptions): Promise<[Broker, RawClient[]]> {
+  const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os', ...options })
+  const clients = [await openClient(t, broker)]
+  await createTopic(clients[0]!, 'orders')
+  await whenLed(clients[0]!, 'orders')
+  // The page's own connection counts too.
+  while ((await values(broker, 'connections')).some(count => count < 3)) clients.push(await openClient(t, broker))
+  return [broker, clients]
+}
+
+/** Returns a metric's values, for most metrics one for each thread. */
+async function values ({ address }: Broker, name: string): Promise<number[]> {
+  const page = await (await fetch(`http://${address}/metrics`)).text()
+  return Array.from(page.matchAll(new RegExp(`^ringmq_${name}(?:\\{.*\\})? (\\d+)$`, 'gm')), ([, text]) => Number(text))
+}
+
+async function load (clients: readonly RawClient[]): Promise<void> {
+  await Promise.all(clients.map(async client => {
+    for (let i = 0; i < 40; i++) await append(client, 'orders', 0, batch)
+  }))
+}
+
+t.test('the connections of a partition gather on one thread', { skip }, async t => {
+  const [broker, clients] = await open(t, { io: 'auto' })
+  await until(async () => {
+    await load(clients)
+    return (await values(broker, 'connections')).some(count => count >= clients.length)
+  })
+  t.ok((await values(broker, 'connection_moves_total'))[0]! > 0)
+  t.notOk(clients.some(client => client.isClosed))
+})
+
+t.test('with portable I/O, they stay', async t => {
+  const [broker, clients] = await open(t, { io: 'portable' })
+  await load(clients)
+  await load(clients)
+  t.strictSame(await values(broker, 'connection_moves_total'), [0])
+})
