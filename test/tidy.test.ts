@@ -20,6 +20,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   runtime: ['base'],
   raft: ['base'],
   disk: ['base'],
+  linux: ['base'],
   log: ['base', 'record', 'disk'],
   protocol: ['base', 'record'],
   replica: ['base', 'record', 'disk', 'log', 'raft', 'runtime'],
@@ -143,6 +144,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/folder-lock.ts',
     'src/discovery/membership.ts'
   ],
+  'node:ffi': ['src/linux/ffi.ts'],
   'node:worker_threads': ['src/runtime/'],
   'node:child_process': [],
   'node:http': ['src/broker/token-keys-watch.ts', 'src/net/http/http-server.ts', 'src/discovery/etcd-client.ts'],

@@ -10,6 +10,7 @@ import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
+import type { CachedFiles } from '../log/segment-ranges.ts'
 import { type ClientSockets, nodeSockets } from '../net/client-socket.ts'
 import { HttpServer, type HttpPages } from '../net/http/http-server.ts'
 import { Listener, type ListenOptions } from '../net/listener.ts'
@@ -21,6 +22,7 @@ import type { PeerLinks } from '../net/peers/peer-links.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import type { openJobs } from './open-jobs.ts'
 import type { ClientTls } from './open-tls.ts'
+import { openPageCache } from './sendfile.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { Audit } from '../security/audit.ts'
@@ -40,6 +42,8 @@ export interface ReactorPorts {
   readonly diskIsShared: boolean
   /** Undefined if file descriptors are unlimited. */
   readonly descriptors?: Descriptors
+  /** Undefined if fetches are always copied. */
+  readonly pageCache?: CachedFiles | undefined
   readonly log: LogOutput
   /** The certificates and secrets, which the main thread reloads. */
   readonly securityFiles: SecurityFiles
@@ -84,6 +88,7 @@ export function nodePorts (
       : new RealDisk(diskQuotas(init.poolSize, threads), descriptors, { isPrivate: config.securityMode !== 'off' }),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
+    pageCache: openPageCache(config, new MetricRow(init.metrics, 1 + thread), log.logger),
     log,
     securityFiles,
     sockets: nodeSockets,

@@ -183,6 +183,7 @@ class Reactor {
     this.#reader = new SegmentReader({
       disk,
       clock,
+      pageCache: ports.pageCache,
       filesMax: this.#keptOpenMax,
       bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
     })
@@ -375,6 +376,8 @@ class Reactor {
     const reader = this.#reader
     return {
       read: (directory, plan, bytesMax, minOneBatch, done) => reader.read(directory, plan, bytesMax, minOneBatch, done),
+      readOrLend: (directory, plan, bytesMax, minOneBatch, done) =>
+        reader.readOrLend(directory, plan, bytesMax, minOneBatch, done),
       copy: bytes => reader.copy(bytes),
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {

@@ -28,6 +28,8 @@ export interface FileStat {
 
 export interface DiskFile {
   readonly path: string
+  /** The operating system's descriptor, if the file has one. It is valid until `close` is called. */
+  readonly fd?: number
   /** Writes all parts to the page cache, on this thread. @throws on any failure; some bytes may have been written */
   writeNow(parts: readonly Uint8Array[], position: number): void
   /**

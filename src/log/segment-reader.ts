@@ -24,6 +24,7 @@ import type { AbortedRanges } from './aborted-ranges.ts'
 import { OffsetIndex, segmentSpanMax } from './offset-index.ts'
 import { ReadBuffers, type ReadLease } from './read-buffers.ts'
 import { ReadPace } from './read-pace.ts'
+import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
 import { fillerLease, type OpenFile, type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from './segment.ts'
 import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
@@ -62,7 +63,12 @@ export interface SegmentReaderOptions {
    */
   readonly bufferBytesMax?: number
   readonly clock?: Clock
+  /** Lets {@link SegmentReader.readOrLend} lend ranges of files. */
+  readonly pageCache?: CachedFiles | undefined
 }
+
+/** Receives a range in place of the outcome of a read. */
+type RangeDone = (error: undefined, range: SegmentRange) => void
 
 export class SegmentReader {
   readonly #disk: Disk
@@ -70,6 +76,7 @@ export class SegmentReader {
   readonly #buffers: ReadBuffers
   readonly #pace: ReadPace
   readonly #stale: StalePlans
+  readonly #ranges: SegmentRanges | undefined
   readonly #files = new Map<string, OpenFile>()
   readonly #opening = new Map<string, Promise<OpenFile>>()
   #uses = 0
@@ -81,6 +88,12 @@ export class SegmentReader {
     this.#buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)
     this.#pace = new ReadPace(options.clock ?? systemClock)
     this.#stale = new StalePlans(options.clock ?? systemClock)
+    this.#ranges = options.pageCache && new SegmentRanges({
+      cache: options.pageCache,
+      buffers: this.#buffers,
+      filesMax: Math.ceil(this.#filesMax / 2),
+      unuse: open => this.#unuse(open)
+    })
   }
 
   get openFiles (): number {
@@ -101,6 +114,28 @@ export class SegmentReader {
    *   thread (see {@link ReadPace}).
    */
   read (directory: string, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
+    this.#read(directory, plan, maxBytes, minOneBatch, done, undefined)
+  }
+
+  /** As {@link read}, but the batches stay in their file if the kernel can send them from there. */
+  readOrLend (
+    directory: string,
+    plan: ReadPlan,
+    maxBytes: number,
+    minOneBatch: boolean,
+    done: (error: Error | undefined, lease: ReadLease | SegmentRange | undefined) => void
+  ): void {
+    this.#read(directory, plan, maxBytes, minOneBatch, done, done)
+  }
+
+  #read (
+    directory: string,
+    plan: ReadPlan,
+    maxBytes: number,
+    minOneBatch: boolean,
+    done: ReadDone,
+    lend: RangeDone | undefined
+  ): void {
     assert(plan.memory === undefined, 'bytes in memory need no reading')
     if (plan.fillerTerm !== undefined) {
       return done(undefined, fillerLease(plan.offset, plan.endOffset, plan.fillerTerm), 0)
@@ -108,11 +143,11 @@ export class SegmentReader {
     const key = segmentPath(directory, plan.segmentBase, 'log')
     const open = this.#files.get(key)
     if (open !== undefined && canServe(open, plan)) {
-      this.#readFile(this.#use(open), plan, maxBytes, minOneBatch, done)
+      this.#readFile(this.#use(open), plan, maxBytes, minOneBatch, done, lend)
       return
     }
     this.#open(directory, key, plan).then(
-      file => this.#readFile(file, plan, maxBytes, minOneBatch, done),
+      file => this.#readFile(file, plan, maxBytes, minOneBatch, done, lend),
       error => this.failed(error, key, plan, done)
     )
   }
@@ -343,7 +378,14 @@ export class SegmentReader {
   }
 
   /** Reads from a file that has already been marked as in use for this read. */
-  #readFile (open: OpenFile, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
+  #readFile (
+    open: OpenFile,
+    plan: ReadPlan,
+    maxBytes: number,
+    minOneBatch: boolean,
+    done: ReadDone,
+    lend: RangeDone | undefined
+  ): void {
     const position = this.#startOf(open, plan)
     const end = plan.position + plan.bytes
     const wanted = Math.min(maxBytes + slackBytes, end - position)
@@ -352,6 +394,11 @@ export class SegmentReader {
       return done(undefined, undefined, 0)
     }
     const whole = plan.aborted === null ? withAborted(plan, open.aborted!) : plan
+    const range = lend && this.#ranges?.find(open, whole, position, maxBytes, minOneBatch)
+    if (range !== undefined) {
+      addHint(open, range.nextOffset, range.position + range.length)
+      return lend!(undefined, range)
+    }
     new Reading(this, this.#buffers, this.#pace, open, whole, position, end, maxBytes, minOneBatch, done).start(wanted)
   }
 
@@ -360,13 +407,15 @@ export class SegmentReader {
    * Only committed offsets are remembered, because others may be truncated and rewritten.
    */
   finished (open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void {
-    if (nextOffset >= 0 && nextOffset <= plan.highWatermark) {
-      open.hints[open.nextHint * 2] = nextOffset
-      open.hints[open.nextHint * 2 + 1] = nextPosition
-      open.nextHint = (open.nextHint + 1) % hintsPerFile
-    }
+    if (nextOffset >= 0 && nextOffset <= plan.highWatermark) addHint(open, nextOffset, nextPosition)
     this.#unuse(open)
   }
+}
+
+function addHint (open: OpenFile, offset: number, position: number): void {
+  open.hints[open.nextHint * 2] = offset
+  open.hints[open.nextHint * 2 + 1] = position
+  open.nextHint = (open.nextHint + 1) % hintsPerFile
 }
 
 /** Reads synchronously. Bytes that could not be read stay 0, which the caller detects. */

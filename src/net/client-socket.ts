@@ -27,6 +27,10 @@ export interface NodeSocket extends ClientSocket {
 
 export const innerOf = (socket: NodeSocket): net.Socket => socket.inner ?? socket as net.Socket
 
+/** Whether the socket is Node's own TCP socket, whose descriptor carries the bytes as they are written. */
+export const isTcpSocket = (socket: ClientSocket): socket is net.Socket =>
+  socket instanceof net.Socket && !('encrypted' in socket)
+
 /** The destination of reads: the socket calls `buffer`, reads into the result, then calls `callback`. */
 export interface ReadInto {
   buffer(): Uint8Array

@@ -4,7 +4,15 @@
  * not read its responses.
  */
 import { assert } from '../base/assert.ts'
-import { type Channel, channelOf, type ClientSocket, type ClientSockets, nodeSockets } from './client-socket.ts'
+import {
+  type Channel,
+  channelOf,
+  type ClientSocket,
+  type ClientSockets,
+  isTcpSocket,
+  nodeSockets
+} from './client-socket.ts'
+import { type FileRange, FileSocket } from './file-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FrameMemory } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
@@ -95,7 +103,8 @@ export class Connection implements CutterOwner {
   onClosed: (() => void) | undefined
 
   readonly #sockets: ClientSockets
-  readonly #socket: ClientSocket
+  /** The first range of a file that is written wraps this in a {@link FileSocket}. */
+  #socket: ClientSocket
   readonly #owner: ConnectionOwner
   readonly #limits: ConnectionLimits
   readonly #pool: FrameMemory
@@ -114,7 +123,8 @@ export class Connection implements CutterOwner {
   /** The traffic since the last {@link takeTraffic}. */
   #bytesRead = 0
   #bytesWritten = 0
-  readonly #out: Uint8Array[] = []
+  readonly #out: Array<Uint8Array | FileRange> = []
+  #hasRanges = false
   #lenders: Lender[] = []
   #draining = false
   /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
@@ -165,9 +175,15 @@ export class Connection implements CutterOwner {
     this.#socket.resume()
   }
 
+  /** Whether {@link write} takes ranges of files. TLS needs the bytes in memory. */
+  get sendsFiles (): boolean {
+    return this.#socket instanceof FileSocket || isTcpSocket(this.#socket)
+  }
+
   /** Queues bytes for the next {@link flush}. The bytes must not change until they have been sent. */
-  write (bytes: Uint8Array): void {
+  write (bytes: Uint8Array | FileRange): void {
     if (this.closed || this.#ending) return
+    if (!(bytes instanceof Uint8Array)) this.#hasRanges = true
     this.#out.push(bytes)
     this.#owner.handleDirty!(this)
   }
@@ -183,7 +199,8 @@ export class Connection implements CutterOwner {
    * @returns true if the kernel has accepted all of them, so that their memory can be reused
    */
   flush (): boolean {
-    const out = this.#out
+    // Only #writeWithRanges handles a queue that holds more than buffers.
+    const out = this.#out as Uint8Array[]
     if (this.closed || out.length === 0) {
       out.length = 0
       this.#releaseAll()
@@ -192,7 +209,9 @@ export class Connection implements CutterOwner {
     let bytes = 0
     for (let i = 0; i < out.length; i++) bytes += out[i]!.length
     this.#bytesWritten += bytes
-    if (out.length === 1) {
+    if (this.#hasRanges) {
+      this.#writeWithRanges()
+    } else if (out.length === 1) {
       this.#socket.write(out[0]!)
     } else if (bytes <= this.#joiner.bytesMax) {
       this.#socket.write(this.#joiner.join(out))
@@ -411,6 +430,18 @@ export class Connection implements CutterOwner {
   }
 
   // ---- output
+
+  #writeWithRanges (): void {
+    if (isTcpSocket(this.#socket)) {
+      this.#socket = new FileSocket(this.#socket, this.#sockets, reason => this.destroy(reason))
+    }
+    const socket = this.#socket
+    assert(socket instanceof FileSocket, 'only a plain connection sends files')
+    this.#hasRanges = false
+    socket.cork()
+    for (const part of this.#out) socket.write(part)
+    socket.uncork()
+  }
 
   #releaseAll (): void {
     if (this.#lenders.length === 0) return

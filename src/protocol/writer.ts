@@ -268,7 +268,7 @@ export class Writer {
 
   /**
    * Appends bytes. Small arrays are copied. Large ones are taken by reference, and must not change until the parts have
-   * been sent.
+   * been sent. The writer uses only their `length`, so a broker may pass a large range of a file in their place.
    */
   splice (bytes: Uint8Array): void {
     if (bytes.length < spliceBytesMin) {

@@ -88,6 +88,7 @@ export function partitionImage (fields: PartitionFields = {}): PartitionImage {
 
 const noReader: FetchReader = {
   read: (_directory, _plan, _bytesMax, _minOneBatch, done) => done(undefined, undefined),
+  readOrLend: (_directory, _plan, _bytesMax, _minOneBatch, done) => done(undefined, undefined),
   copy: bytes => ({ bytes: new Uint8Array(bytes), release: () => {} }),
   forget: () => {},
   findTimestamp: () => {}

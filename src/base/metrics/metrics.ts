@@ -214,6 +214,8 @@ export const metrics = {
   syncSeconds: histogram('sync_seconds', 'Time of one write with its sync', latencySeconds),
   fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches served from the log tail in memory'),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
+  sendfileBytes: counter('sendfile_bytes_total', 'Bytes of fetches sent from segment files without a copy'),
+  sendfileThreads: gauge('sendfile_threads', 'Threads that send large fetches with sendfile'),
   logBytes: gauge('log_bytes', 'Total size of the partition logs on this broker', { perThread: true }),
   openFiles: gauge('open_files', 'Segment and index files open'),
   damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),

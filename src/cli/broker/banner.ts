@@ -8,6 +8,7 @@ import { type ListenerConfig, listenersOf } from '../../base/config/listeners.ts
 import { version } from '../../base/package-version.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { movesProblem } from '../../broker/moves-problem.ts'
+import { sendfileProblem } from '../../broker/sendfile.ts'
 import { programName, shellWord } from '../command-line.ts'
 
 export function banner (config: BrokerConfig, broker: Broker): string {
@@ -17,6 +18,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
   const first = listeners[0]!
   const needsProfile = first.login === 'required' || first.tls === 'required'
   const target = needsProfile ? profileFlags(config, broker) : here === '127.0.0.1:9092' ? '' : ` --broker ${here}`
+  const problem = sendfileProblem(config)
   return [
     `RingMQ ${version} is ready on ${address}`,
     ...broker.isAdminOnly ? ['  WARNING  only admin can log in until a majority of the brokers is reachable'] : [],
@@ -24,6 +26,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  flush    ${config.logFlush}`,
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
     ...threads === 1 ? [] : [`  clients  ${movesText(config)}`],
+    `  fetches  ${problem === undefined ? 'sendfile' : `copied, because ${problem}`}`,
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
     `  health   curl http://${here}/health`,
     ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>

@@ -1,12 +1,13 @@
 /** The network layer's interface to the log: it reads segment files on the thread that sends the bytes. */
 import type { Fetched, ListedOffset } from '../../actors/partition/messages.ts'
+import type { FileRange } from '../file-socket.ts'
 
 type ReadPlan = NonNullable<Fetched['plan']>
 type TimestampPlan = NonNullable<ListedOffset['plan']>
 
 /** A buffer lent by the reader. `bytes` does not change until `release`, which must be called exactly once. */
-export interface ReadLease {
-  readonly bytes: Uint8Array
+export interface ReadLease<Bytes = Uint8Array> {
+  readonly bytes: Bytes
   release(): void
 }
 
@@ -22,6 +23,14 @@ export interface FetchReader {
     bytesMax: number,
     minOneBatch: boolean,
     done: (error: Error | undefined, lease: ReadLease | undefined) => void
+  ): void
+  /** As {@link read}, for a connection that can send from files. */
+  readOrLend(
+    directory: string,
+    plan: ReadPlan,
+    bytesMax: number,
+    minOneBatch: boolean,
+    done: (error: Error | undefined, lease: ReadLease<Uint8Array | FileRange> | undefined) => void
   ): void
   /** Copies borrowed bytes into a lease, or returns undefined if no memory is free. */
   copy(bytes: Uint8Array): ReadLease | undefined

@@ -20,6 +20,7 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { fetch } from '../../../protocol/apis/fetch.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
+import type { FileRange } from '../../file-socket.ts'
 import type { Exchange, Work } from '../session.ts'
 import { FetchSession, fetchTargets, sessionPartitionsMax, type FetchTarget } from '../fetch-session.ts'
 import { onListener } from '../listener-addresses.ts'
@@ -58,7 +59,7 @@ interface Part {
   /** `hasUpdate` and `plannedBytes` are what this partition currently adds to `#updatedParts` and `#plannedBytes`. */
   hasUpdate: boolean
   plannedBytes: number
-  lease: ReadLease | undefined
+  lease: ReadLease<Uint8Array | FileRange> | undefined
   /** Whether a request to the partition is in flight. */
   waiting: boolean
   /** The correlation of the request in flight. */
@@ -386,6 +387,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       return
     }
     const reader: FetchReader = this.#context.reader
+    const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
     let bytesLeft = this.#bytesMax
     let first = true
     for (const part of this.#parts) {
@@ -403,7 +405,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         // The first partition with data gets at least one batch, however large.
         if (!first && bytes <= 0 && !isFiller) continue
         this.#open++
-        reader.read(
+        reader[method](
           this.#context.options.partitionDirectory(part.topicId!, part.target.index),
           plan,
           bytes,
@@ -467,7 +469,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         // The list is empty because the broker filters out aborted records itself. Some clients drop the wrong ones.
         abortedTransactions: this.#committedOnly ? none : null,
         preferredReadReplica: readReplica,
-        records
+        // A range passes through the writer to the connection, as all large values do. Only its length is encoded.
+        records: records as Uint8Array
       })
     }
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
