@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 10 } as const
+export const featureRange = { min: 1, max: 11 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -47,6 +47,12 @@ export const brokerConfigLevel = 9
  */
 export const securityLevel = 10
 
+/**
+ * From this level on, the logs of a thread may share their syncs through a journal. Earlier versions would not replay
+ * it, so a broker must not use one while a rolling upgrade can still be undone.
+ */
+export const journalLevel = 11
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -61,5 +67,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   7: 'deduplication of messages',
   8: 'postponed jobs, and a count of the crashes of each job',
   9: 'log compaction, log-append timestamps, and replication throttles',
-  10: 'users, ACLs, quotas and several listeners'
+  10: 'users, ACLs, quotas and several listeners',
+  11: 'journals, through which partitions share their syncs'
 }

@@ -1,8 +1,9 @@
 /**
- * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, scans, cleaner and
- * boot id.
+ * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, journals, scans,
+ * cleaner and boot id.
  */
 import { join } from 'node:path'
+import { metadataTopicId } from '../actors/controller/options.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Offset } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
@@ -10,6 +11,7 @@ import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { BlockPool } from '../log/block-pool.ts'
 import type { Disk } from '../disk/disk.ts'
 import { readVotedGroups } from '../disk/hard-state-store.ts'
+import type { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { Log, type LogConfig } from '../log/log.ts'
 import { restartName } from '../log/log-restart.ts'
 import { AmnesiaNotes } from '../replica/amnesia-notes.ts'
@@ -30,6 +32,8 @@ export interface ReactorLogsOptions {
   readonly turn: () => number
   /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
+  /** Undefined for a broker in memory, whose syncs cost nothing. */
+  readonly journals: ThreadJournals | undefined
   readonly scans: Scans
   readonly cleaner: Cleaner
   readonly metrics: MetricRow
@@ -57,7 +61,7 @@ export class ReactorLogs {
     state: ReplicaState,
     { topic, onExpired }: { readonly topic?: string, readonly onExpired?: OnExpired } = {}
   ): ReturnType<typeof Log.open> {
-    const { disk, clock, bootId, scans, cleaner, logger, metrics: row } = this.#options
+    const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
       directory: this.directory(topicId, partition),
       disk,
@@ -65,6 +69,8 @@ export class ReactorLogs {
       clock,
       config,
       bootId,
+      // The metadata holds the feature level, so every version must be able to read its log.
+      journals: topicId === metadataTopicId ? undefined : journals,
       scan: scans.scan,
       cleaner,
       onRound: roundLogger(

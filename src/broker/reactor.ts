@@ -21,10 +21,11 @@ import type { ActorId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
 import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
-import { featureRange } from '../base/versions.ts'
+import { featureRange, journalLevel } from '../base/versions.ts'
 import { reachableThreads, requestSettings } from './request-settings.ts'
 import { spendReserve } from '../disk/data-directory.ts'
 import { HardStateStore } from '../disk/hard-state-store.ts'
+import { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { ReadThrottle } from '../log/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
@@ -140,6 +141,7 @@ class Reactor {
   readonly #keptOpenMax: number
   readonly #scans: Scans
   readonly #cleaners: CleanerQueue
+  readonly #journals: ThreadJournals | undefined
   readonly #logs: ReactorLogs
   readonly #replicas: ReplicaFactory
   readonly #partitions: PartitionFactory
@@ -201,6 +203,22 @@ class Reactor {
       memoryBytes: config.logCleanerMemoryBytes,
       bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
     })
+    const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
+    this.#journals = config.dataDir === 'memory' ? undefined : new ThreadJournals({
+      disk,
+      dataDir: config.dataDir,
+      run: init.incarnation,
+      thread,
+      threads,
+      random: ports.random,
+      isAllowed: () => featureLevel() >= journalLevel,
+      onRecord: groups => {
+        this.#metrics.add(metrics.journalWrites)
+        this.#metrics.add(metrics.journalGroups, groups)
+      },
+      onFailure: error =>
+        this.#logger.warn({ error }, 'journal failed; partitions sync separately until it is replaced')
+    })
     this.#logs = new ReactorLogs({
       dataDir: config.dataDir,
       disk,
@@ -208,6 +226,7 @@ class Reactor {
       bootId: init.bootId,
       turn: () => context.system.turn,
       writeCacheBytes: Math.floor(config.performanceWriteCacheBytes / threads),
+      journals: this.#journals,
       scans: this.#scans,
       cleaner: this.#cleaners.cleaner,
       metrics: this.#metrics,
@@ -228,7 +247,6 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
     this.#partitions = new PartitionFactory({
       context,
       clock,
@@ -254,6 +272,7 @@ class Reactor {
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, () => {
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
+      this.#journals?.tick()
       this.#partitions.measure()
       this.#partitions.date.at(clock.monotonicMs())
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
@@ -294,6 +313,7 @@ class Reactor {
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
+        await this.#journals?.close()
         await this.#scans.close()
         await this.#cleaners.close()
         this.#throttle?.close()

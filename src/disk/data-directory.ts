@@ -6,6 +6,7 @@
  * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
  * data_dir/meta/hard-state   Raft terms and votes
+ * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop
  * data_dir/meta/reserve      space that is released when the disk is full
  * data_dir/meta/secured      present once the broker has run with security on
  * data_dir/topics/<topic id>-<partition>/
@@ -28,6 +29,11 @@ const formatVersion = 1
  * standalone broker, so it must be unable to read the file. A standalone broker still writes version 1.
  */
 const clusterFormatVersion = 2
+/**
+ * The format version of the identity once the folder has had a journal. A release that does not replay journals would
+ * lose acknowledged records, so it must be unable to read the file.
+ */
+const journalFormatVersion = 3
 const reserveBytes = 16 << 20
 /**
  * The free space below which a start releases the reserve. A start needs less than this to write the `running` file,
@@ -117,11 +123,15 @@ export class DataDirectory {
       await endRemovals(disk, join(path, 'topics'))
       if (await disk.freeBytes(path) < startBytes) await spendReserve(disk, meta)
       const identityPath = join(meta, 'identity')
-      const content = await readChecked(disk, identityPath, clusterFormatVersion)
+      const content = await readChecked(disk, identityPath, journalFormatVersion)
       let identity: DirectoryIdentity
       if (content !== undefined) identity = identityOf(decode<StoredIdentity>(content))
       else if (await disk.stat(identityPath) !== undefined) {
-        throw new Error(`${identityPath} is damaged: restore it, or start with an empty data_dir`)
+        throw new Error(
+          await readChecked(disk, identityPath, Infinity) === undefined
+            ? `${identityPath} is damaged: restore it, or start with an empty data_dir`
+            : `a newer version of RingMQ has used ${path}: start that version, and keep the folder`
+        )
       } else {
         identity = identityOf({ directoryId: uuidHex(random) })
         await writeChecked(disk, identityPath, formatVersion, encode(identity))
@@ -224,8 +234,10 @@ export class DataDirectory {
     const write = async (): Promise<void> => {
       const identity = { ...this.#identity, ...change }
       if (JSON.stringify(identity) === JSON.stringify(this.#identity)) return
+      const path = join(this.metaFolder, 'identity')
+      const hadJournal = await readChecked(this.#disk, path, clusterFormatVersion) === undefined
       const version = identity.founders.length > 0 ? clusterFormatVersion : formatVersion
-      await writeChecked(this.#disk, join(this.metaFolder, 'identity'), version, encode(identity))
+      await writeChecked(this.#disk, path, hadJournal ? journalFormatVersion : version, encode(identity))
       this.#identity = identity
     }
     const written = this.#written.then(write)
@@ -299,6 +311,17 @@ async function readBootId (disk: Disk): Promise<string | undefined> {
   // Files in /proc report a size of 0, so a minimum size is given.
   const bytes = await readWhole(disk, bootIdPath, 64).catch(() => undefined)
   return bytes === undefined ? undefined : new TextDecoder().decode(bytes).trim()
+}
+
+/**
+ * Raises the version of the identity for good, before a thread creates a journal. Threads may call it concurrently,
+ * because all write the same bytes. It is durable after the next sync of `metaFolder`.
+ */
+export async function markJournalUse (disk: Disk, metaFolder: string, thread: number): Promise<void> {
+  const path = join(metaFolder, 'identity')
+  const content = await readChecked(disk, path, clusterFormatVersion)
+  if (content !== undefined) await writeChecked(disk, path, journalFormatVersion, content, `${path}.${thread}.new`)
+  else if (await readChecked(disk, path, journalFormatVersion) === undefined) throw new Error(`${path} is damaged`)
 }
 
 /**

@@ -1,7 +1,12 @@
 /**
  * Performs a log's group writes, one at a time. A group is the unwritten batches of one segment, and is written on this
- * thread or in libuv's pool.
+ * thread or in libuv's pool. In flush mode `always` it becomes durable in one of three ways:
  *
+ * ```
+ *  small, while other logs sync too    plain write, then a record of the journal
+ *  behind such groups                  plain write, then the log syncs the whole file
+ *  otherwise                           synced write
+ * ```
  * The completion message is one reused object, so a group write allocates no closure.
  */
 import type { Clock } from '../base/clock.ts'
@@ -9,11 +14,17 @@ import type { Post } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
 import type { Appender } from './appender.ts'
 import type { LogPoint } from './checkpoint.ts'
+import type { Journal, Ticket } from './journal/journal.ts'
+import { journalPace, type ThreadJournals } from './journal/thread-journals.ts'
 import type { LogConfig } from './log-config.ts'
+import type { LogFiles } from './log-files.ts'
 import type { LogWritten } from './log-message.ts'
 import type { Segment } from './segment.ts'
 
-/** A synced write of up to this size that extends the file also preallocates zeros after its data. */
+/**
+ * A group of up to this size may go into a journal. As a synced write that extends the file, it also preallocates zeros
+ * after its data.
+ */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
 const zeros = new Uint8Array(1 << 20)
@@ -28,8 +39,16 @@ const slowWindowMs = 1000
 /** Reports each group write for metrics: its size, its duration, and whether it was synced. */
 export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
 
+export interface GroupWriterOptions {
+  readonly clock: Clock
+  readonly journals?: ThreadJournals | undefined
+  readonly onGroup?: OnGroup
+}
+
 export class GroupWriter {
   readonly #appender: Appender
+  readonly #files: LogFiles
+  readonly #journals: ThreadJournals | undefined
   readonly #clock: Clock
   readonly #onGroup: OnGroup
   #startMs = 0
@@ -45,24 +64,42 @@ export class GroupWriter {
   /** The end of the written log once the current write completes. */
   end: LogPoint
   bytes = 0
-  /** Whether the group, and everything before it, is on disk when the write completes. */
+  /** Whether the group, and everything before it, is synced in the segment when the write completes. */
   synced = false
+  /** Whether the group is only written when the write completes, and the log must sync the segment to make it durable. */
+  needsSync = false
+  /** Whether the flush mode requires the group to be durable. */
+  #isAlways = false
+  /** The ticket under which the group goes into the journal once it is written, and the bytes for that. */
+  #ticket: Ticket | undefined
+  #parts: readonly Uint8Array[] = []
+  /** The number of groups that could have shared a sync, since the log last asked for a ticket. */
+  #sharableGroups = 0
 
-  constructor (appender: Appender, clock: Clock, end: LogPoint, onGroup: OnGroup) {
+  constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
     this.#appender = appender
+    this.#files = files
     this.#clock = clock
+    this.#journals = journals
     this.#onGroup = onGroup
-    this.end = end
+    this.end = files.written
+  }
+
+  /** Returns the journal from which the log should take a ticket before its next group; usually undefined. */
+  journalToJoin (): Journal | undefined {
+    if (this.#sharableGroups < journalPace.groupsBeforeTicket || !this.#files.canTakeTicket) return undefined
+    this.#sharableGroups = 0
+    return this.#journals?.request()
   }
 
   /**
-   * Writes the unwritten batches of `segment`, then posts one 'log-written'. With `sync`, it posts only when they are
-   * on disk.
+   * Writes the unwritten batches of the newest file, then posts one 'log-written'. With `sync`, they are then on disk,
+   * in the segment or the journal, unless {@link needsSync} is set.
    */
-  write (segment: Segment, sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
-    this.#post = post
+  write (sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
+    const { writing: segment, ticket, canWriteSynced } = this.#files
     const position = this.#appender.unwrittenPosition
-    const parts = this.#appender.takeGroup()
+    const parts = this.#parts = this.#appender.takeGroup()
     const { groupEndOffset, groupEndPosition } = this.#appender
     this.end = {
       offset: groupEndOffset < 0 ? logEndOffset : groupEndOffset as Offset,
@@ -70,31 +107,33 @@ export class GroupWriter {
       segmentSize: groupEndPosition
     }
     this.bytes = groupEndPosition - position
-    this.synced = sync
+    this.#post = post
+    this.#inFlight = true
+    this.#isAlways = sync
+    const isSharable = sync && this.#journals?.groupBegan() === true && this.bytes <= smallGroupBytes
+    if (isSharable && ticket === undefined) this.#sharableGroups++
+    this.#ticket = isSharable ? ticket : undefined
+    this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
+    this.synced = sync && !this.needsSync
     const startMs = this.#startMs = this.#clock.monotonicMs()
-    if (sync) {
+    if (this.synced) {
       const isLast = groupEndPosition === segment.size
       if (isLast && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
         this.#addZeros(segment, parts, config)
       }
-      this.#inFlight = true
-      segment.file!.write(parts, position, true, this.#onWritten)
-      return
     }
-    if (startMs < this.#slowUntilMs) {
-      this.#inFlight = true
-      segment.file!.write(parts, position, false, this.#onWritten)
-      return
+    if (this.synced || startMs < this.#slowUntilMs) {
+      return segment.file!.write(parts, position, this.synced, this.#onWritten)
     }
+    let error: unknown
     try {
       segment.file!.writeNow(parts, position)
-    } catch (error) {
-      this.#message.error = error
+    } catch (thrown) {
+      error = thrown
     }
     const endMs = this.#clock.monotonicMs()
-    this.#onGroup(this.bytes, endMs - startMs, false)
     if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
-    post(this.#message)
+    if (!this.#addToJournal(error)) this.#complete(endMs)
   }
 
   /** Returns and clears the error of the last write; undefined if it succeeded. */
@@ -119,9 +158,27 @@ export class GroupWriter {
   }
 
   readonly #onWritten = (error: Error | undefined): void => {
-    this.#inFlight = false
-    this.#onGroup(this.bytes, this.#clock.monotonicMs() - this.#startMs, this.synced)
+    if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
+  }
+
+  /** Handles the result of the segment's write. Returns whether the group now waits for the journal. */
+  #addToJournal (error: unknown): boolean {
     this.#message.error = error
+    const ticket = this.#ticket
+    if (ticket === undefined || error !== undefined) return false
+    const { bytes, end } = this
+    return ticket.journal.add(ticket, this.#parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
+  }
+
+  readonly #onRecorded = (isDurable: boolean): void => {
+    this.needsSync = !isDurable
+    this.#complete(this.#clock.monotonicMs())
+  }
+
+  #complete (endMs: number): void {
+    this.#inFlight = false
+    if (this.#isAlways) this.#journals?.groupEnded()
+    this.#onGroup(this.bytes, endMs - this.#startMs, this.#isAlways && !this.needsSync)
     this.#post!(this.#message)
     this.#settled?.()
   }

@@ -12,6 +12,8 @@ import { type Checkpointer, sameState } from './checkpointer.ts'
 import { type Cleaned, neverCleaned, writeCleaned } from './cleaned-file.ts'
 import { syncFile } from '../disk/checked-file.ts'
 import { isDiskFull, type Disk, type DiskFile } from '../disk/disk.ts'
+import { removeTicket, ticketPath } from './journal/journal-format.ts'
+import type { Journal, Ticket } from './journal/journal.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 import type { FlushMode } from './log-config.ts'
 import { type LogRestart, noteRestart, removeAllSegments, restartDone } from './log-restart.ts'
@@ -58,8 +60,13 @@ export class LogFiles {
   writing: Segment
   /** The end of the data that was handed to the operating system. */
   written: LogPoint
-  /** The end of the data that is known to be on disk. */
+  /** The end of the data that is known to be on disk, in the segments themselves. */
   synced: LogPoint
+  /**
+   * While the log has a ticket, the journal holds all data between `synced` and `written`. The ticket must be returned
+   * before anything but a group write changes the segment, or replay would undo that change.
+   */
+  ticket: Ticket | undefined
   /** The high watermark to record in checkpoints. */
   highWatermark: Offset
   /**
@@ -87,6 +94,7 @@ export class LogFiles {
   /** The file whose last sync failed. */
   #suspect: DiskFile | undefined
   #syncing: Promise<void> = Promise.resolve()
+  #syncsInFlight = 0
   /** Counts truncations and resets, so that a sync that began before one does not claim the removed batches. */
   #cuts = 0
   /**
@@ -136,6 +144,23 @@ export class LogFiles {
   }
 
   /**
+   * Whether a synced write suffices for the next group. It covers only its own bytes, and must not run alongside a
+   * sync, because the kernel may report lost data to only one of the two.
+   */
+  get canWriteSynced (): boolean {
+    return this.isSynced && this.#syncsInFlight === 0
+  }
+
+  get canTakeTicket (): boolean {
+    return this.ticket === undefined && this.flush === 'always' && !this.leavingAlways && this.canWriteSynced &&
+      this.#trustWritten && !this.isSuspect
+  }
+
+  get mustReturnTicket (): boolean {
+    return this.ticket !== undefined && (this.ticket.journal.hasEnded || this.leavingAlways)
+  }
+
+  /**
    * Whether a sync of the newest file has failed. If so, the file must be replaced by a copy, even if the failure that
    * the log is handling is a different one, such as a full disk.
    */
@@ -159,7 +184,7 @@ export class LogFiles {
       written: this.#trustWritten ? this.written : this.synced,
       highWatermark: this.highWatermark,
       logStartOffset: this.#startSaved,
-      ordered: this.flush === 'always' && !this.leavingAlways && this.isSynced,
+      ordered: this.flush === 'always' && !this.leavingAlways && (this.isSynced || this.ticket !== undefined),
       maxTimestamp: segment.maxTimestamp!,
       maxTimestampOffset: segment.maxTimestampOffset,
       indexEntries,
@@ -227,7 +252,7 @@ export class LogFiles {
   }
 
   leftAlways (flush: FlushMode): void {
-    if (!this.leavingAlways) return
+    if (!this.leavingAlways || this.ticket !== undefined) return
     this.leavingAlways = false
     this.flush = flush
   }
@@ -271,22 +296,52 @@ export class LogFiles {
    * pages clean, so the next sync would succeed without writing them.
    */
   #syncFile (file: DiskFile): Promise<void> {
+    this.#syncsInFlight++
     const done = this.#syncing.then(async () => {
-      if (this.#suspect === file) throw this.failure
       try {
+        if (this.#suspect === file) throw this.failure
         await syncFile(file)
       } catch (error) {
         this.#suspect = file
         this.failure = error
+        // The journal may now hold the only copy of acknowledged groups.
+        this.ticket?.journal.fail(error)
         throw error
+      } finally {
+        this.#syncsInFlight--
       }
     })
     this.#syncing = done.catch(() => {})
     return done
   }
 
+  /** Durably takes a ticket for the newest segment. After a failure its file may exist, so it must be returned. */
+  async takeTicket (journal: Journal, journalEnded: () => void): Promise<void> {
+    const holder = { syncedEnd: () => this.synced.offset, sync: () => this.sync(), journalEnded }
+    const ticket = this.ticket = journal.issue(holder, this.writing.base)
+    try {
+      await (await this.#disk.open(ticketPath(this.directory, ticket), 'write')).close()
+      await this.#disk.syncFolder(this.directory)
+    } catch (error) {
+      journal.fail(error)
+      throw error
+    }
+  }
+
+  /** Makes the log independent of its journal, if it has a ticket. After a failure it still has the ticket. */
+  async returnTicket (): Promise<void> {
+    const { ticket } = this
+    if (ticket === undefined) return
+    if (!this.isSynced) await this.sync()
+    await this.#syncing
+    await removeTicket(this.#disk, this.directory, ticket)
+    this.ticket = undefined
+    ticket.journal.returned(ticket)
+  }
+
   /** Closes the segment that is being written, and opens the next one. */
   async roll (): Promise<void> {
+    await this.returnTicket()
     const from = this.writing
     const to = this.segments[this.segments.indexOf(from) + 1]!
     const waits = this.flush !== 'os'
@@ -398,6 +453,7 @@ export class LogFiles {
 
   /** Truncates the newest file to match the in-memory state, after a partial write. */
   async clear (): Promise<void> {
+    await this.returnTicket()
     await this.#removeBegun()
     await cutFile(this.writing.file!, this.writing.size, true)
   }
@@ -437,6 +493,7 @@ export class LogFiles {
 
   /** Removes everything at and after `offset` from the files. {@link truncated} then updates the in-memory state. */
   async truncate (offset: Offset): Promise<LogPoint> {
+    await this.returnTicket()
     await this.#retiring
     const created = this.segments.slice(0, this.segments.indexOf(this.writing) + 1)
     const segment = created.findLast(one => one.base <= offset)!
@@ -472,6 +529,7 @@ export class LogFiles {
    */
   async restart (restart: LogRestart): Promise<boolean> {
     const { offset, previousTerm, states } = restart
+    await this.returnTicket()
     await this.#retiring
     try {
       await noteRestart(this.#disk, this.directory, restart)
@@ -564,8 +622,9 @@ export class LogFiles {
    */
   async close (sound: boolean, states: Uint8Array | undefined): Promise<void> {
     await this.#retiring
+    await this.returnTicket().catch(async (error: unknown) => await this.ticket!.journal.orphan(this.ticket!, error))
     const segment = this.writing
-    if (sound && this.#suspect !== segment.file) {
+    if (sound && this.#suspect !== segment.file && this.ticket === undefined) {
       this.cutTo(this.written)
       await cutFile(segment.file!, segment.size, true)
       if (this.#trustWritten) {

@@ -41,6 +41,9 @@ export interface LogWritten extends LogMessage {
   error: unknown
 }
 
+/** Wakes a log whose journal has ended, so that it returns its ticket. */
+export const journalEnded: LogMessage = { kind: 'log-journal-ended' }
+
 export interface LogJobDone extends LogMessage {
   readonly kind: 'log-job-done'
   readonly job: JobName
@@ -54,6 +57,8 @@ export type JobName =
   'roll' |
   'sync-first' |
   'sync-group' |
+  'take-ticket' |
+  'return-ticket' |
   'clear' |
   'repair' |
   'truncate' |
@@ -79,6 +84,8 @@ export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
   'roll',
   'sync-first',
   'sync-group',
+  'take-ticket',
+  'return-ticket',
   'clear',
   'repair',
   'truncate',

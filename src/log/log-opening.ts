@@ -5,6 +5,7 @@ import { bootHash } from './checkpoint.ts'
 import { Checkpointer } from './checkpointer.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { OnGroup } from './group-writer.ts'
+import type { ThreadJournals } from './journal/thread-journals.ts'
 import type { LogConfig } from './log-config.ts'
 import { LogFiles } from './log-files.ts'
 import { finishRestart } from './log-restart.ts'
@@ -25,6 +26,8 @@ export interface LogOptions {
   readonly config: LogConfig
   /** Identifies this boot of the machine. Without it, unsynced data is scanned at every start. */
   readonly bootId?: string
+  /** Lets the log share its syncs with others. A log that was once opened with journals must always be. */
+  readonly journals?: ThreadJournals | undefined
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
   /**
@@ -46,6 +49,8 @@ export async function openFiles (
 ): Promise<{ readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }> {
   const { disk, directory, config } = options
   const boot = bootHash(options.bootId)
+  const damage = await options.journals?.replay(directory)
+  if (damage !== undefined) return { damage }
   await finishRestart(disk, directory, boot)
   const recovered = await recoverLog({
     disk,

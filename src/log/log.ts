@@ -20,6 +20,7 @@ import type { LogPoint } from './checkpoint.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import { GroupWriter } from './group-writer.ts'
 import { HiddenRuns } from './hidden-runs.ts'
+import type { Journal } from './journal/journal.ts'
 import { LogCompaction } from './log-compaction.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogFiles, ProducerStates } from './log-files.ts'
@@ -27,6 +28,7 @@ import { LogJobs, type Work } from './log-jobs.ts'
 import {
   exclusiveJobs,
   type JobName,
+  journalEnded,
   type LogEvent,
   type LogJobDone,
   type LogMessage,
@@ -101,7 +103,7 @@ export class Log extends ReadableLog implements Effect {
     this.#config = options.config
     this.#files = files
     this.#appender = this.appender
-    this.#group = new GroupWriter(this.#appender, options.clock, files.written, options.onGroup ?? (() => {}))
+    this.#group = new GroupWriter(this.#appender, files, options)
     this.#active = files.writing
     this.#start = new LogStart(files, this.#jobs, logStartOffset)
     this.#retention = new Retention(options, files, this.#jobs)
@@ -268,21 +270,33 @@ export class Log extends ReadableLog implements Effect {
   }
 
   /**
-   * Writes the unwritten batches of one segment in a single write. If a roll or a sync must precede them, it starts
-   * that instead. The runtime calls this after {@link flush} has scheduled it.
+   * Writes the unwritten batches of one segment in a single write. If a roll, a sync or a ticket must precede them,
+   * it starts that instead. The runtime calls this after {@link flush} has scheduled it.
    */
   run (post: Post): void {
     const files = this.#files
     const sync = files.flush === 'always'
     if (this.#appender.unwrittenSegmentBase !== files.writing.base) this.#runJob('roll', post, () => files.roll())
     // The flush mode was changed to `always`, so the data written under the old mode is synced first.
-    else if (sync && !files.isSynced) this.#runJob('sync-first', post, () => files.sync())
-    else this.#group.write(files.writing, sync, this.#config, this.#logEndOffset, post)
+    else if (sync && !files.isSynced && files.ticket === undefined) this.#runJob('sync-first', post, () => files.sync())
+    else {
+      const journal = this.#group.journalToJoin()
+      if (journal !== undefined) this.#takeTicket(journal, post)
+      else this.#group.write(sync, this.#config, this.#logEndOffset, post)
+    }
+  }
+
+  #takeTicket (journal: Journal, post: Post): void {
+    this.#runJob('take-ticket', post, () => this.#files.takeTicket(journal, () => post(journalEnded)))
   }
 
   /** Handles a completion that one of this log's effects posted, and may start the next group write. */
   handle (message: LogMessage, out: EffectSink): LogEvent {
     if (message.kind === 'log-written') return this.#handleWritten(this.#group.takeError(), out)
+    if (message.kind === journalEnded.kind) {
+      this.#maybeReturnTicket(out)
+      return 'none'
+    }
     const { job, error, value } = message as LogJobDone
     this.#jobs.ended(job)
     if (exclusiveJobs.has(job)) this.#busy = 'no'
@@ -301,7 +315,8 @@ export class Log extends ReadableLog implements Effect {
       this.#files.failure = error
       return this.#cut(isDiskFull(error) ? 'full' : 'sync-failed', out)
     }
-    if (this.#files.written.offset < this.#syncedBelow && !this.#group.synced && this.#cutWanted === undefined) {
+    const isForced = this.#files.written.offset < this.#syncedBelow && !this.#group.synced
+    if (this.#group.needsSync || (isForced && this.#cutWanted === undefined)) {
       this.#startJob('sync-group', out, () => this.#files.sync())
       return 'none'
     }
@@ -337,6 +352,8 @@ export class Log extends ReadableLog implements Effect {
         return error === undefined ? 'durable' : this.#cut('sync-failed', out)
       case 'sync':
         return error === undefined || this.#files.flush === 'os' ? 'none' : this.#cut('sync-failed', out)
+      case 'return-ticket':
+        return error === undefined ? 'none' : this.#break()
       case 'clear':
       case 'repair':
         if (error !== undefined) return this.#break()
@@ -374,6 +391,7 @@ export class Log extends ReadableLog implements Effect {
       case 'remove':
         if (error !== undefined) this.#start.notRemoved(value as Segment[])
         return 'none'
+      case 'take-ticket':
       case 'checkpoint':
       case 'aborted':
       case 'rows':
@@ -387,6 +405,7 @@ export class Log extends ReadableLog implements Effect {
 
   /** Starts the next operation now that the file is free: a restart, a truncation or a group write. */
   #next (out: EffectSink): void {
+    if (this.#maybeReturnTicket(out)) return
     const truncation = this.#truncateWanted
     const restart = this.#restartWanted
     if (restart !== undefined) {
@@ -409,6 +428,12 @@ export class Log extends ReadableLog implements Effect {
     }
   }
 
+  #maybeReturnTicket (out: EffectSink): boolean {
+    if (this.#busy !== 'no' || !this.#files.mustReturnTicket) return false
+    this.#startJob('return-ticket', out, () => this.#files.returnTicket())
+    return true
+  }
+
   /**
    * Handles a disk failure: discards the batches that are not safely written, and repairs the file for further appends.
    */
@@ -422,6 +447,8 @@ export class Log extends ReadableLog implements Effect {
     }
     this.#cutWanted = this.#truncateWanted = this.#restartWanted = undefined
     const copies = (reason === 'sync-failed' || files.isSuspect) && files.flush !== 'os'
+    // A cut to the synced offset would lose acknowledged groups. The next opening restores them from the journal.
+    if (copies && files.ticket !== undefined) return this.#break()
     const end = copies ? files.synced : files.written
     assert(end.offset <= files.written.offset, 'a cut does not extend the log')
     if (end.segmentBase !== files.writing.base) return this.#break()
@@ -497,14 +524,16 @@ export class Log extends ReadableLog implements Effect {
     if (this.#rejection === 'broken') return
     const files = this.#files
     this.#start.retry(this.#canSave, out)
-    if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) {
+    this.#maybeReturnTicket(out)
+    if (files.leavingAlways && files.ticket === undefined && this.#canSave && !this.#jobs.has('relax')) {
       this.#startJob('relax', out, () => files.relax())
     }
     const isTime = files.flush === 'interval' && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs
     if (this.#rejection === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) {
       this.#startJob('probe-space', out, () => files.freeBytes())
     }
-    const isWanted = mustSync ? files.flush !== 'always' : isTime && this.#rejection !== 'full'
+    const defersSyncs = files.flush !== 'always' || files.ticket !== undefined
+    const isWanted = mustSync ? defersSyncs : isTime && this.#rejection !== 'full'
     if (!isWanted || !this.#canSave || files.isSynced || this.#jobs.has('sync')) return
     this.#lastSyncMs = nowMs
     this.#startJob('sync', out, () => files.sync())

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
+import { journalLine } from './journal-shape.ts'
 import type { SeedResult } from './run-seed.ts'
 import type { CompactionCounts, Outcome } from './simulation.ts'
 import { Violation } from './world.ts'
@@ -24,6 +25,7 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
     `${elections} elections`,
     ...generations === 0 ? [] : [`${generations} places in generations of groups`],
     ...outcome.compaction[0] === 0 ? [] : [compactionLine(outcome.compaction)],
+    ...outcome.journal[0] === 0 ? [] : [journalLine(outcome.journal)],
     `digest ${digest}`,
     `${Math.round(tookMs)} ms`
   ].join('  ')

@@ -1,7 +1,8 @@
 /**
  * Runs seeds and says what came of them.
  *
- * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME] [--compaction]`
+ * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
+ * [--compaction | --journal]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -18,7 +19,8 @@ const { values } = parseArgs({
     from: { type: 'string', default: '0' },
     mutation: { type: 'string' },
     scenario: { type: 'string' },
-    compaction: { type: 'boolean', default: false }
+    compaction: { type: 'boolean', default: false },
+    journal: { type: 'boolean', default: false }
   }
 })
 const number = (name: 'seed' | 'count' | 'from'): number => {
@@ -29,14 +31,14 @@ const number = (name: 'seed' | 'count' | 'from'): number => {
 
 const mutation = values.mutation === undefined ? undefined : mutationOf(values.mutation)
 const scenario = values.scenario === undefined ? undefined : scenarioOf(values.scenario)
-const { compaction } = values
-const replay = (compaction ? ' --compaction' : '') + (['mutation', 'scenario'] as const)
+const { compaction, journal } = values
+const replay = (compaction ? ' --compaction' : journal ? ' --journal' : '') + (['mutation', 'scenario'] as const)
   .map(name => values[name] === undefined ? '' : ` --${name} ${values[name]}`).join('')
 const first = number('seed')
 let failed = 0
 for (let seed = first; seed < first + number('count'); seed++) {
   const trace = values.trace ? new Trace(line => process.stdout.write(`${line}\n`), number('from') * 1e6) : undefined
-  const { shape, outcome, error, tookMs } = await runSeed(seed, { trace, mutation, scenario, compaction })
+  const { shape, outcome, error, tookMs } = await runSeed(seed, { trace, mutation, scenario, compaction, journal })
   if (outcome !== undefined) console.log(outcomeLine(outcome, tookMs))
   else {
     failed++

@@ -31,6 +31,7 @@ import { compactedShapeOf, playPrelude } from './compaction-shape.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
 import { IdleWeek } from './idle-week.ts'
+import { type JournalCounts, journalShapeOf, paceJournals } from './journal-shape.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
 import { pace } from './pace.ts'
@@ -40,6 +41,7 @@ import { type Scenario, shapeOfScenario, type Subject } from './scenarios/scenar
 import { SimBroker } from './sim-broker.ts'
 import { type DelaysShape, type Shape, shapeOf } from './swarm.ts'
 import type { Trace } from './trace.ts'
+import { undoAll } from './undo.ts'
 import { Watch } from './watch.ts'
 import { World } from './world.ts'
 
@@ -57,6 +59,7 @@ export interface Outcome {
   readonly generations: number
   readonly records: number
   readonly compaction: CompactionCounts
+  readonly journal: JournalCounts
   readonly events: number
   readonly digest: string
 }
@@ -69,6 +72,8 @@ export interface SimulationOptions {
   readonly scenario?: Scenario | undefined
   /** Whether the seed's clients use a compacted topic instead of the features that it would draw. */
   readonly compaction?: boolean | undefined
+  /** Whether the seed is a short one that concentrates on journals. */
+  readonly journal?: boolean | undefined
 }
 
 /**
@@ -103,12 +108,13 @@ export class Simulation {
   readonly #watch: Watch
   readonly #mutation: Mutation | undefined
   readonly #scenario: Scenario | undefined
+  readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
   #offsets = 0
 
-  constructor (seed: number, { trace, mutation, scenario, compaction }: SimulationOptions = {}) {
+  constructor (seed: number, { trace, mutation, scenario, compaction, journal }: SimulationOptions = {}) {
     this.#mutation = mutation
     const world = this.world = new World(seed, trace)
-    const draw = compaction === true ? compactedShapeOf : shapeOf
+    const draw = compaction === true ? compactedShapeOf : journal === true ? journalShapeOf : shapeOf
     const shape = this.shape = scenario === undefined ? draw(world) : shapeOfScenario(scenario)
     this.#scenario = scenario
     this.#nemesis = new Nemesis(world)
@@ -142,7 +148,10 @@ export class Simulation {
   /** @throws Violation */
   run (): Outcome {
     const takeOut = this.#mutation?.inject()
-    const restorePace = pace(this.world, this.brokers, this.shape)
+    const restorePace = undoAll(
+      pace(this.world, this.brokers, this.shape),
+      paceJournals(this.world, this.#journalCounts)
+    )
     this.#watch.begin()
     try {
       return this.#run()
@@ -226,6 +235,7 @@ export class Simulation {
       generations: parts.reduce((sum, { groups }) => sum + (groups?.generations ?? 0), 0),
       records: report.records,
       compaction: [total('round-done'), total('swapped'), total('purged'), total('copy-restarted')],
+      journal: this.#journalCounts,
       events: world.events,
       digest: world.digest.hex
     }

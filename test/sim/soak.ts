@@ -2,13 +2,15 @@
  * Runs seed after seed until time is up, and notes what came of each in a file named by the state of the replicated
  * code: a run that was stopped goes on where it was, and several add up.
  *
- * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED] [--compaction]`
+ * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED] [--compaction | --journal]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. With `--compaction`
- * every seed has a compacted topic, and the file is `<state>-compaction.txt`.
+ * every seed has a compacted topic, and the file is `<state>-compaction.txt`. With `--journal` the seeds are short
+ * and concentrate on journals, and the file is `<state>-journal.txt`.
  *
  * ```
  *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds  rounds  swaps  purges  restarts
+ *                   journaled groups  reused files  failed journals  files replayed
  * ```
  */
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -16,6 +18,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
+import { journalLine } from './journal-shape.ts'
 import { compactionLine, failureLines, replicatedState } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { Violation } from './world.ts'
@@ -28,13 +31,14 @@ const { values } = parseArgs({
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
     compaction: { type: 'boolean', default: false },
+    journal: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
     from: { type: 'string' },
     step: { type: 'string', default: '1' }
   }
 })
-const { compaction } = values
-const flags = compaction ? ['--compaction'] : []
+const { compaction, journal } = values
+const flags = compaction ? ['--compaction'] : journal ? ['--journal'] : []
 const reportEvery = 100
 const minutesDefault = 10
 
@@ -48,12 +52,12 @@ async function work (from: number, step: number): Promise<void> {
   // Without its parent nobody reads what it says.
   process.on('disconnect', () => stop.abort())
   for (let seed = from; !stop.signal.aborted; seed += step) {
-    const { outcome, error, tookMs } = await runSeed(seed, { compaction })
+    const { outcome, error, tookMs } = await runSeed(seed, { compaction, journal })
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    console.log([seed, what, outcome?.digest ?? '-', ...counts].join('  '))
-    if (error !== undefined) console.error(failureLines(seed, error, compaction ? ' --compaction' : '').join('\n'))
+    console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? []].join('  '))
+    if (error !== undefined) console.error(failureLines(seed, error, flags.map(flag => ` ${flag}`).join('')).join('\n'))
   }
   // The channel to the parent would keep this process.
   if (process.connected) process.disconnect?.()
@@ -62,7 +66,7 @@ async function work (from: number, step: number): Promise<void> {
 async function soak (): Promise<void> {
   mkdirSync(values.out, { recursive: true })
   const state = replicatedState()
-  const path = join(values.out, `${state}${compaction ? '-compaction' : ''}.txt`)
+  const path = join(values.out, `${state}${flags.join('').slice(1)}.txt`)
   const before = rowsIn(path)
   const count = positive('workers')!
   const seedsMax = positive('seeds') ?? Infinity
@@ -98,6 +102,7 @@ async function soak (): Promise<void> {
   console.log(`${before.length + seeds} seeds of state ${state} in all, ${all} with a violation`)
   const total = (column: number): number => rowsIn(path).reduce((sum, row) => sum + Number(row[column] ?? 0), 0)
   if (compaction) console.log(compactionLine([total(6), total(7), total(8), total(9)]))
+  console.log(journalLine([total(10), total(11), total(12), total(13)]))
   if (isWorkerLost) console.error('A worker ended before the soak did.')
   if (failures > 0 || isWorkerLost) process.exitCode = 1
 }

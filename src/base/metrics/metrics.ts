@@ -212,6 +212,8 @@ export const metrics = {
     4194304
   ]),
   syncSeconds: histogram('sync_seconds', 'Time of one write with its sync', latencySeconds),
+  journalGroups: counter('journal_groups_total', 'Group writes made durable through a journal'),
+  journalWrites: counter('journal_writes_total', 'Synced writes to journals, each for one or more group writes'),
   fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches served from the log tail in memory'),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
   sendfileBytes: counter('sendfile_bytes_total', 'Bytes of fetches sent from segment files without a copy'),

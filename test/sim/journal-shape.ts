@@ -1,0 +1,89 @@
+/** The journals of a run: their limits, a count of their work, and a short shape that concentrates on them. */
+import { Journal } from '../../src/log/journal/journal.ts'
+import { journalPace } from '../../src/log/journal/thread-journals.ts'
+import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { override } from './mutations/mutation.ts'
+import { faultKindOf } from './nemesis.ts'
+import { newestLevel, type Shape, shapeOf } from './swarm.ts'
+import { adjust, undoAll } from './undo.ts'
+import type { World } from './world.ts'
+
+/** The groups that journals took, their reused files, their failures, and the files that replays read. */
+export type JournalCounts = [groups: number, reuses: number, failures: number, reads: number]
+
+export function journalLine ([groups, reuses, failures, reads]: JournalCounts): string {
+  return `${groups} journaled groups, ${reuses} reused files, ${failures} failed journals, ${reads} files replayed`
+}
+
+/** Lowers the limits so that a few batches fill a journal, and counts into `counts`. @returns how to undo it */
+export function paceJournals (world: World, counts: JournalCounts): () => void {
+  const random = world.random('journal-pace')
+  const pick = (...items: readonly number[]): number => items[Math.floor(random.next() * items.length)]!
+  const pace = { fileBytes: pick(8192, 16_384, 65_536), logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) }
+  return undoAll(
+    adjust(journalPace, { ...pace, idleTicks: pick(1, 5), retryTicks: 1 }),
+    override(Journal.prototype, 'add', add =>
+      function (this: Journal, ...group) {
+        const isTaken = add.apply(this, group)
+        if (isTaken) counts[0]++
+        return isTaken
+      }),
+    override(FaultyDisk.prototype, 'rename', rename =>
+      function (this: FaultyDisk, from, to) {
+        if (to.includes('/journal-')) counts[1]++
+        return rename.call(this, from, to)
+      }),
+    override(Journal.prototype, 'fail', fail =>
+      function (this: Journal, error) {
+        if (!this.hasEnded) counts[2]++
+        fail.call(this, error)
+      }),
+    override(FaultyDisk.prototype, 'open', open =>
+      function (this: FaultyDisk, path, mode) {
+        if (mode === 'read' && path.includes('/journal-')) counts[3]++
+        return open.call(this, path, mode)
+      })
+  )
+}
+
+/** The share of these seeds that keep their groups, delays, jobs and transactions, which cost several times more. */
+const featuresShare = 0.1
+
+/** Several synced partitions on each broker, for a few seconds of power losses, failed syncs and other disk faults. */
+export function journalShapeOf (world: World): Shape {
+  const random = world.random('journal')
+  const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!
+  const shape = shapeOf(world)
+  const apart = pick(true, true, false)
+  const replicas = apart ? 1 : pick(2, 3, 3)
+  const others = ['kill', 'kill', 'dying-disk', 'failed-io', 'full-disk', 'stop', 'slow-disk']
+  const kinds = ['crash', 'failed-sync', pick(...others), pick(...others, ...apart ? [] : ['pause', 'pause'])]
+  const features = random.next() < featuresShare
+    ? {}
+    : { groups: undefined, delays: undefined, jobs: undefined, transactions: undefined, ordered: false }
+  return {
+    ...shape,
+    ...features,
+    level: newestLevel,
+    faultsMs: 4000,
+    faultMsMax: 600,
+    healMs: 0,
+    operationsMin: 0,
+    ages: false,
+    apart,
+    brokers: apart ? 1 : 3,
+    replicas,
+    insyncMin: Math.min(shape.insyncMin, replicas),
+    partitions: pick(3, 4),
+    internalPartitions: 1,
+    flush: 'always',
+    config: { ...shape.config, logFlush: 'always', logSegmentBytes: pick(2048, 8192, 32_768) },
+    faults: [...new Set(kinds)].map(faultKindOf),
+    faultCount: 5,
+    producers: shape.producers.slice(0, 2).map(producer => ({ ...producer, pauseMs: apart ? 30 : 60 })),
+    consumers: 0,
+    changePauseMs: apart ? Infinity : pick(Infinity, Infinity, 1000),
+    settingsPauseMs: Infinity,
+    leadersStay: false
+  }
+}
