@@ -2,14 +2,14 @@
  * kill -9 in the middle of load, again and again on the same data: nothing acknowledged is lost, nothing is doubled,
  * the order of each producer is kept, offsets are dense, and no producer id is given twice.
  */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { createTopic, readAll, whenLed } from '../broker/requests.ts'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess, type ProcessOptions } from './broker-process.ts'
 import { History } from './history.ts'
 import { LoadProducer, Progress } from './load.ts'
 
@@ -19,35 +19,55 @@ export interface KillOptions {
   readonly say: (line: string) => void
 }
 
-const campaigns = [
-  { flush: 'always', partitions: 1, threads: 1 },
-  { flush: 'os', partitions: 8, threads: 2 },
-  { flush: 'always', partitions: 8, threads: 2 },
-  { flush: 'os', partitions: 1, threads: 2 }
-] as const
+interface Campaign {
+  readonly flush: 'always' | 'os'
+  readonly partitions: number
+  /** The starts use these numbers in turn. */
+  readonly threads: readonly number[]
+  /** Whether most kills wait until a partition uses a journal. */
+  readonly awaitsJournal?: boolean
+}
+
+export const plainCampaigns: readonly Campaign[] = [
+  { flush: 'always', partitions: 1, threads: [1] },
+  { flush: 'os', partitions: 8, threads: [2] },
+  { flush: 'always', partitions: 8, threads: [2] },
+  { flush: 'os', partitions: 1, threads: [2] }
+]
+
+/** Each check reads all records so far, so several short campaigns cost less than a long one. */
+export const journalCampaigns: readonly Campaign[] = [[2, 1], [1, 3], [2], [3, 2, 1], [1, 2]].flatMap(threads =>
+  [16, 24].map(partitions => ({ flush: 'always', partitions, threads, awaitsJournal: true }))
+)
 
 const topic = 'load'
 /** Batches acknowledged between two kills, at most. */
 const batchesMax = 300
+/** A journal must be in use after this many batches. */
+const journalBatchesMax = 100_000
 /** Every so many kills all partitions are read and checked. */
 const checkEvery = 4
 
 /** @throws with the seed, what to run, and what is wrong */
-export async function killAgainAndAgain ({ kills, seed, say }: KillOptions): Promise<void> {
+export async function killAgainAndAgain (
+  only: string,
+  campaigns: readonly Campaign[],
+  { kills, seed, say }: KillOptions
+): Promise<void> {
   let left = kills
   for (const [i, campaign] of campaigns.entries()) {
     const share = Math.ceil(left / (campaigns.length - i))
     left -= share
     if (share === 0) continue
     const name =
-      `${share} kills, flush ${campaign.flush}, ${campaign.partitions} partitions, ${campaign.threads} threads`
+      `${share} kills, flush ${campaign.flush}, ${campaign.partitions} partitions, ${campaign.threads.join('/')} threads`
     try {
       say(`${name}: ${await runCampaign(campaign, share, seed + i)}`)
     } catch (error) {
       throw new Error(
         `${name}: ${
           (error as Error).message
-        }\nseed=${seed}; again: npm run test:crash -- --only kills --kills ${kills} --seed ${seed}`,
+        }\nseed=${seed}; again: npm run test:crash -- --only ${only} --kills ${kills} --seed ${seed}`,
         { cause: error }
       )
     }
@@ -55,27 +75,31 @@ export async function killAgainAndAgain ({ kills, seed, say }: KillOptions): Pro
 }
 
 async function runCampaign (
-  { flush, partitions, threads }: typeof campaigns[number],
+  { flush, partitions, threads, awaitsJournal = false }: Campaign,
   kills: number,
   seed: number
 ): Promise<string> {
   const random = seededRandom(seed)
   const below = (end: number): number => Math.floor(random.next() * end)
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-kills-'))
-  const options = {
+  const segmentBytes = below(2) === 0 ? '1GiB' : '300KiB'
+  let starts = 0
+  const options = (): ProcessOptions => ({
     dataDir,
     // Small segments, so that kills also meet a change of segment.
     flags: [
       '--log-flush',
       flush,
       '--threads',
-      String(threads),
+      String(threads[starts++ % threads.length]),
       '--log-segment-bytes',
-      String(below(2) === 0 ? '1GiB' : '300KiB'),
+      segmentBytes,
       '--logging-level',
       'warn'
     ]
-  }
+  })
+  const filesLike = async (pattern: RegExp): Promise<string[]> =>
+    (await readdir(dataDir, { recursive: true })).filter(name => pattern.test(name))
   const histories = Array.from({ length: partitions }, () => new History())
   const progress = new Progress()
   const producers = Array.from({ length: Math.max(4, partitions) }, (_, i) => new LoadProducer({
@@ -87,7 +111,8 @@ async function runCampaign (
     random: seededRandom(seed * 1000 + i),
     idempotent: i % 4 !== 3
   }))
-  let broker = await BrokerProcess.start(options)
+  let broker = await BrokerProcess.start(options())
+  let killedWithTickets = 0
   let killedWhileStarting = 0
   const producerIds = new Set<number>()
   try {
@@ -96,19 +121,27 @@ async function runCampaign (
     first.close()
     for (let kill = 0; kill < kills; kill++) {
       await Promise.all(producers.map(async producer => await producer.start(broker.address)))
+      if (awaitsJournal && kill % 8 !== 7) {
+        const goal = progress.count + journalBatchesMax
+        while ((await filesLike(/\.ticket$/)).length < 2) {
+          if (progress.count > goal) throw new Error('the partitions take no tickets')
+          await progress.reached(progress.count + 100)
+        }
+      }
       await progress.reached(progress.count + 1 + below(batchesMax))
       // In the middle of whatever that was: some turns of this loop later.
       for (let turns = below(20); turns > 0; turns--) await new Promise(resolve => setImmediate(resolve))
       await broker.kill()
       await Promise.all(producers.map(async producer => await producer.ended()))
+      if ((await filesLike(/\.ticket$/)).length > 0) killedWithTickets++
       if (below(4) === 0 && kill + 1 < kills) {
         kill++
         killedWhileStarting++
-        broker = BrokerProcess.spawn(options)
+        broker = BrokerProcess.spawn(options())
         await new Promise(resolve => setTimeout(resolve, below(1500)))
         await broker.kill()
       }
-      broker = await BrokerProcess.start(options)
+      broker = await BrokerProcess.start(options())
       await checkProducerId(broker, producers, producerIds)
       if (kill % checkEvery === checkEvery - 1) await checkAll(broker, histories, false)
     }
@@ -121,7 +154,10 @@ async function runCampaign (
     if (exit.code !== 0) {
       throw new Error(`the last broker ended with ${exit.code ?? exit.signal}: ${broker.output.slice(-2000)}`)
     }
-    return `${records} records, ${progress.count} batches acknowledged, ${killedWhileStarting} of the kills while it started`
+    const left = await filesLike(/journal-|\.ticket$/)
+    if (left.length > 0) throw new Error(`a clean stop has left ${left.join(', ')}`)
+    return `${records} records, ${progress.count} batches acknowledged, ` +
+      `${killedWhileStarting} of the kills while it started, ${killedWithTickets} others with a journal in use`
   } finally {
     await broker.kill()
     await rm(dataDir, { recursive: true, force: true })
