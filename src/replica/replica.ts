@@ -381,7 +381,13 @@ export class Replica {
    *   {@link Log.close}
    */
   async close (owned: boolean): Promise<void> {
-    await this.log.close(owned ? this.state.snapshot() : undefined)
+    let snapshot: Uint8Array | undefined
+    try {
+      if (owned) snapshot = this.state.snapshot()
+    } finally {
+      // The log must close in any case, or its next opening would replay a journal that is still being written.
+      await this.log.close(snapshot)
+    }
   }
 
   // ---- events

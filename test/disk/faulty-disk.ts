@@ -247,6 +247,11 @@ export class FaultyDisk implements Disk {
     return bytes
   }
 
+  /** See {@link FaultyFile.unsyncedFrom}. */
+  unsyncedFrom (path: string): number {
+    return this.#names.get(path)?.unsyncedFrom ?? Infinity
+  }
+
   /** Puts a file there as if it had always been. */
   poke (path: string, bytes: Uint8Array): void {
     const file = new FaultyFile(this.#nextId++, this.canCrash)
@@ -354,6 +359,7 @@ class OpenFaultyFile implements DiskFile {
     this.#disk.later('write', this.path, error => {
       landed()
       let problem = error
+      const before = this.#file.lastChange
       try {
         if (problem === undefined) this.#disk.put(this.#file, this.path, copy, position)
       } catch (full) {
@@ -364,7 +370,7 @@ class OpenFaultyFile implements DiskFile {
         done(result, result === undefined ? copy.reduce((sum, part) => sum + part.length, 0) : 0)
       }
       if (problem !== undefined || !sync) finish(problem)
-      else this.#syncThen(finish)
+      else this.#syncThen(finish, before)
     })
   }
 
@@ -391,11 +397,11 @@ class OpenFaultyFile implements DiskFile {
     this.#syncThen(error => done(error, 0))
   }
 
-  #syncThen (finish: (error: Error | undefined) => void): void {
+  #syncThen (finish: (error: Error | undefined) => void, before = 0): void {
     const last = this.#file.lastChange
     this.#disk.later('sync', this.path, error => {
       if (error !== undefined) this.#disk.syncFailed(this.#file, last)
-      else if (this.#disk.canCrash) this.#file.synced(last)
+      else if (this.#disk.canCrash) this.#file.synced(last, before)
       finish(error)
     })
   }

@@ -11,8 +11,10 @@ function copyOf (bytes: SparseBytes): SparseBytes {
   return copy
 }
 
-/** A change that is not synced yet. */
-type Change = { readonly bytes: Uint8Array, readonly position: number } | { readonly size: number }
+/** A change that is not synced yet, or that `isDurable` but must be applied after one that is not. */
+type Change = ({ readonly bytes: Uint8Array, readonly position: number } | { readonly size: number }) & {
+  isDurable?: true
+}
 
 function apply (to: SparseBytes, change: Change): void {
   if ('size' in change) to.truncate(change.size)
@@ -40,6 +42,12 @@ export class FaultyFile {
     return this.#settled + this.#changes.length
   }
 
+  /** The lowest position of a write that no sync has covered; Infinity if there is none. */
+  get unsyncedFrom (): number {
+    const unsynced = this.#changes.flatMap(change => 'size' in change || change.isDurable === true ? [] : change.position)
+    return Math.min(...unsynced)
+  }
+
   write (bytes: Uint8Array, position: number): void {
     this.current.write(bytes, position)
     if (this.#durable !== undefined) this.#changes.push({ bytes: new Uint8Array(bytes), position })
@@ -50,14 +58,19 @@ export class FaultyFile {
     if (this.#durable !== undefined) this.#changes.push({ size })
   }
 
-  /** The changes up to `last` are on the disk now. */
-  synced (last: number): void {
-    for (const change of this.#take(last)) apply(this.#durable!, change)
+  /** The changes up to `last` are on the disk now. A synced write leaves out the writes up to `before`. */
+  synced (last: number, before = 0): void {
+    if (before <= this.#settled) { for (const change of this.#take(last)) apply(this.#durable!, change) }
+    else {
+      for (const [index, change] of this.#changes.slice(0, Math.max(0, last - this.#settled)).entries()) {
+        if (this.#settled + index >= before || 'size' in change) change.isDurable = true
+      }
+    }
   }
 
   /** A sync failed: the pages are marked clean, so no later sync writes them either. Some got through. */
   syncFailed (last: number, random: RandomSource): void {
-    for (const change of this.#take(last)) if (random.next() < 0.5) apply(this.#durable!, change)
+    for (const change of this.#take(last)) if (change.isDurable ?? random.next() < 0.5) apply(this.#durable!, change)
   }
 
   #take (last: number): Change[] {
@@ -69,7 +82,7 @@ export class FaultyFile {
   /** Simulates a power loss: each unsynced change survives, is lost, or survives only in some sectors. */
   crash (random: RandomSource): void {
     for (const change of this.#changes) {
-      const fate = random.next()
+      const fate = change.isDurable === true ? 0.5 : random.next()
       if (fate < 0.4) continue
       if (fate < 0.7 || 'size' in change) apply(this.#durable!, change)
       else {

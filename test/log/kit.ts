@@ -5,6 +5,7 @@ import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
+import type { ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import {
   defaultLogConfig,
   Log,
@@ -39,6 +40,8 @@ export interface OpenInput {
   readonly replay?: LogReplay
   readonly keptFrom?: () => number
   readonly cleaner?: Cleaner
+  readonly clock?: Clock
+  readonly journals?: ThreadJournals
 }
 
 /** A log with the loop around it that an actor system would be. */
@@ -63,6 +66,7 @@ export class LogHost implements EffectSink {
       disk: input.disk,
       pool: input.pool ?? new BlockPool(1 << 20, 4096),
       clock: input.clock ?? systemClock,
+      journals: input.journals,
       config: { ...defaultLogConfig, ...input.config },
       ...(input.cleaner === undefined ? {} : { cleaner: input.cleaner }),
       ...(input.bootId === undefined ? {} : { bootId: input.bootId }),

@@ -9,6 +9,7 @@ t.setTimeout(400_000)
 /** As many as take some seconds of processor time. */
 const counts: Readonly<Record<ModelTestName, number>> = {
   log: 120,
+  journal: 40,
   producers: 200,
   transactions: 300,
   aborted: 60,

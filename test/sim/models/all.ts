@@ -7,6 +7,7 @@ import { runCoordinatorModel } from './coordinator-model.ts'
 import { runDeletionsModel } from './deletions-model.ts'
 import { runGroupModel } from './group-model.ts'
 import { runJoinsModel } from './joins-model.ts'
+import { runJournalModel } from './journal-model.ts'
 import { runLogModel } from './log-model.ts'
 import { runProducersModel } from './producers-model.ts'
 import { runReplicasModel } from './replicas-model.ts'
@@ -16,6 +17,7 @@ import { runVotesModel } from './votes-model.ts'
 /** Each says what is wrong, and the last deeds before it; undefined: nothing. */
 export const modelTests = {
   log: runLogModel,
+  journal: runJournalModel,
   producers: runProducersModel,
   transactions: runTransactionsModel,
   aborted: runAbortedFilesModel,

@@ -14,6 +14,7 @@ import { forgetSlots } from './forget-slots.ts'
 import { forgetTruncatedProducers, forgetTruncatedTerms } from './forget-truncation.ts'
 import { keepCutProducers, keepCutTermAtStart, keepCutTerms } from './forget-on-disk.ts'
 import { endReservationsEarly, forgetNumbers } from './jobs.ts'
+import { journal } from './journal.ts'
 import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
@@ -101,7 +102,8 @@ export const mutations: readonly Mutation[] = [
   takeOffsetsOfOthers,
   forgetMessages,
   ...normalOperation,
-  ...compaction
+  ...compaction,
+  ...journal
 ]
 
 /** @throws Error  there is none of that name */

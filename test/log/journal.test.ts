@@ -1,0 +1,195 @@
+/** The journal's policy, format and damage. The walk in test/sim/models/journal-model.ts covers faults. */
+import t, { type Test } from 'tap'
+import { seededRandom } from '../../src/base/prng.ts'
+import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
+import { DataDirectory } from '../../src/disk/data-directory.ts'
+import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
+import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
+import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { adjust } from '../sim/undo.ts'
+import { batchOf, LogHost } from './kit.ts'
+
+const identity = '/d/meta/identity'
+const stoppedClock = { monotonicMs: () => 0, wallMs: () => 0 }
+const turn = async (): Promise<void> => await new Promise(resolve => setImmediate(resolve))
+
+/** A data folder with four logs on one thread. Its disk completes all work before the next turn of the loop. */
+class Folder {
+  disk = new FaultyDisk({ random: seededRandom(1) })
+  journals!: ThreadJournals
+  hosts: LogHost[] = []
+  isAllowed = true
+  readonly records: number[] = []
+  #run = 0
+
+  static async open (t: Test): Promise<Folder> {
+    t.teardown(adjust(journalPace, { fileBytes: 16_384 }))
+    const folder = new Folder()
+    await folder.openDirectory()
+    folder.start()
+    for (let i = 0; i < 4; i++) folder.hosts.push(await folder.openLog(i))
+    return folder
+  }
+
+  async openDirectory (): Promise<DataDirectory> {
+    return await DataDirectory.open({ path: '/d', disk: this.disk, random: seededRandom(1), lock: false })
+  }
+
+  start (): void {
+    this.journals = new ThreadJournals({
+      disk: this.disk,
+      dataDir: '/d',
+      run: ++this.#run,
+      thread: 0,
+      threads: 1,
+      random: seededRandom(this.#run),
+      isAllowed: () => this.isAllowed,
+      onRecord: groups => this.records.push(groups),
+      onFailure: () => {}
+    })
+  }
+
+  async openLog (index: number): Promise<LogHost> {
+    const { disk, journals } = this
+    return await LogHost.open({ directory: `/d/topics/a-${index}`, disk, journals, clock: stoppedClock })
+  }
+
+  /** Appends one batch to each log in the same turn, `rounds` times. */
+  async write (rounds: number, hosts = this.hosts): Promise<void> {
+    for (let round = 0; round < rounds; round++) {
+      for (const host of hosts) host.append(batchOf(1, 100))
+      await Promise.all(hosts.map(async host => await host.flush()))
+      await turn()
+    }
+  }
+
+  async tick (seconds: number): Promise<void> {
+    for (let i = 0; i < seconds; i++) {
+      this.journals.tick()
+      await turn()
+      for (const host of this.hosts) host.drain()
+    }
+  }
+
+  losePower (): void {
+    this.disk = this.disk.crash()
+    this.hosts = []
+    this.start()
+  }
+
+  files (part: string): string[] {
+    return [...this.disk.sizes.keys()].filter(path => path.includes(part)).sort()
+  }
+}
+
+t.test('logs that sync together share one synced write, and a clean stop leaves no journal', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(40)
+  t.equal(folder.records.at(-1), 4)
+  t.ok(folder.hosts.every(({ log }) => log.syncedEndOffset < 40 && log.durableEndOffset === 40))
+  await folder.tick(2 * journalPace.idleTicks)
+  t.ok(folder.hosts.every(({ log }) => log.syncedEndOffset === 40), 'idle logs are synced')
+  for (const { log } of folder.hosts) await log.close()
+  await folder.journals.close()
+  t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
+  t.equal(folder.disk.descriptors.size, 0)
+})
+
+const withoutJournal: Readonly<Record<string, (folder: Folder) => void>> = {
+  'for two logs': folder => folder.hosts.splice(2),
+  'below its feature level': folder => folder.isAllowed = false,
+  'on a nearly full disk': folder => folder.disk.capacity = 100_000
+}
+for (const [name, prepare] of Object.entries(withoutJournal)) {
+  t.test(`there is no journal ${name}`, async t => {
+    const folder = await Folder.open(t)
+    for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 8192 })
+    prepare(folder)
+    await folder.write(40)
+    t.same(folder.files('journal-'), [])
+    t.ok(await readChecked(folder.disk, identity, 1), 'earlier versions can read the identity')
+  })
+}
+
+t.test('earlier versions cannot read the identity of a folder that has had a journal', async t => {
+  const folder = await Folder.open(t)
+  const directory = await folder.openDirectory()
+  await folder.write(20)
+  t.equal(await readChecked(folder.disk, identity, 2), undefined)
+  await directory.identify('cluster', 1)
+  t.equal(await readChecked(folder.disk, identity, 2), undefined, 'also after a change')
+  t.same((await folder.openDirectory()).identity, directory.identity)
+  await writeChecked(folder.disk, identity, 4, new Uint8Array(1))
+  await t.rejects(folder.openDirectory(), /a newer version of RingMQ has used \/d/)
+})
+
+t.test('a failed journal is replaced, and no group is rejected', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(30)
+  const failed = folder.files('journal-')
+  folder.disk.fault = (operation, path) => operation === 'sync' && failed.includes(path) ? 'EIO' : undefined
+  await folder.write(5)
+  t.same(folder.files('.ticket'), [])
+  await folder.tick(journalPace.retryTicks + 1)
+  t.same(folder.files('journal-'), [])
+  await folder.write(40)
+  t.equal(folder.files('.ticket').length, 4)
+  t.notOk(folder.hosts.some(({ events }) => events.includes('cut')))
+})
+
+const damages: Readonly<Record<string, (disk: FaultyDisk, files: string[]) => Promise<unknown>>> = {
+  'a missing journal': async (disk, files) => await Promise.all(files.map(async path => await disk.remove(path))),
+  'a missing oldest file': async (disk, files) => await disk.remove(files[0]!),
+  'a missing file in the middle': async (disk, files) => await disk.remove(files[1]!),
+  'a damaged first record': async (disk, files) => disk.poke(files[0]!, disk.peek(files[0]!).fill(7, 50, 51)),
+  'a damaged last record of a file': async (disk, files) => disk.poke(files[0]!, disk.peek(files[0]!).fill(0, 12_288))
+}
+for (const [name, damage] of Object.entries(damages)) {
+  t.test(`${name} is damage until the ticket is deleted`, async t => {
+    const folder = await Folder.open(t)
+    await folder.write(40)
+    folder.losePower()
+    await damage(folder.disk, folder.files('journal-'))
+    const [ticket] = folder.files('.ticket')
+    for (let i = 0; i < 2; i++) await t.rejects(folder.openLog(0), new RegExp(`damaged: .*delete ${ticket}`))
+    await folder.disk.remove(ticket!)
+    await t.resolves(folder.openLog(0))
+  })
+}
+
+t.test('an older copy of a segment is damage, not a shorter log', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(60)
+  folder.losePower()
+  const [segment] = folder.files('.log')
+  folder.disk.poke(segment!, folder.disk.peek(segment!).subarray(0, batchOf(1, 100).length))
+  await t.rejects(folder.openLog(0), /the segment ends at \d+, but its journal continues at/)
+})
+
+t.test('if a replay fails, only that log waits, and its journal is kept', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(40)
+  folder.losePower()
+  folder.disk.fault = (operation, path) => operation === 'write' && path.includes('a-0') ? 'ENOSPC' : undefined
+  await t.rejects(folder.openLog(0), { code: 'ENOSPC' })
+  for (let i = 1; i < 4; i++) t.equal((await folder.openLog(i)).log.logEndOffset, 40)
+  await folder.tick(20)
+  folder.disk.fault = undefined
+  t.equal((await folder.openLog(0)).log.logEndOffset, 40)
+  await folder.tick(20)
+  t.same(folder.files('journal-'), [])
+})
+
+t.test('the bytes of a record', async t => {
+  const builder = new RecordBuilder(4096)
+  t.ok(builder.add(5, [Uint8Array.of(1, 2), Uint8Array.of(3)], 3, 1024))
+  t.notOk(builder.add(6, [new Uint8Array(4096)], 4096, 0))
+  const record = builder.finish(0xaabbccdd, 9, 2)
+  const fields = ['53afd496', '0000002b', 'aabbccdd', '00000009', '4000000000000000']
+  const group = ['00000005', '00000003', '4090000000000000', '010203']
+  t.equal(Buffer.from(record).toString('hex'), [...fields, ...group].join('').padEnd(2 * 4096, '0'))
+  t.same([...recordsOf(record, 0xaabbccdd, 9)], [
+    { at: 0, number: 2, groups: [{ ticketNumber: 5, at: 40, bytes: 3, position: 1024 }] }
+  ])
+  t.same([...recordsOf(record, 0xaabbccdd, 13)], [], 'a reused file has no records')
+})

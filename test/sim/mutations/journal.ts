@@ -1,0 +1,98 @@
+/** Bugs in the sharing of syncs through a journal. */
+import { ticketPath, ticketsOf } from '../../../src/log/journal/journal-format.ts'
+import { Journal } from '../../../src/log/journal/journal.ts'
+import { LogFiles } from '../../../src/log/log-files.ts'
+import { Log } from '../../../src/log/log.ts'
+import { FaultyDisk } from '../../disk/faulty-disk.ts'
+import { filesOf } from '../models/journaled-log.ts'
+import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
+
+const keepTicket = (): () => void => override(LogFiles.prototype, 'returnTicket', () => async () => {})
+
+const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
+  {
+    name: 'sync-own-bytes-only',
+    bug: 'a synced write behind journaled groups counts as a sync of the whole segment',
+    inject: () => overrideGetter(LogFiles.prototype, 'canWriteSynced', () => () => true)
+  },
+  {
+    name: 'journal-is-relaxed',
+    bug: 'a checkpoint behind journaled groups says that a power loss may have taken acknowledged writes',
+    inject: () => override(LogFiles.prototype, 'state', truth =>
+      function (this: LogFiles) {
+        const state = truth.call(this)
+        return { ...state, ordered: state.ordered && this.isSynced }
+      })
+  },
+  {
+    name: 'reuse-unsynced-file',
+    bug: 'a journal reuses its oldest file before the logs in it are synced',
+    inject: () => override(Journal.prototype, 'syncLogs', () => async () => {})
+  },
+  {
+    name: 'skip-replay',
+    bug: 'a log that opens removes its ticket without a replay',
+    inject: () => override(Log, 'open', truth => async (options, replay) => {
+      const { disk, directory } = options
+      for (const ticket of ticketsOf(await disk.list(directory))) await disk.remove(ticketPath(directory, ticket))
+      return await truth.call(Log, options, replay)
+    })
+  },
+  {
+    name: 'delete-named-journal',
+    bug: 'a journal is deleted although a log that has not opened yet has a ticket for it',
+    inject: () => override(FaultyDisk.prototype, 'list', truth =>
+      async function (this: FaultyDisk, path) {
+        return path.endsWith('/topics') ? [] : await truth.call(this, path)
+      })
+  },
+  {
+    name: 'truncate-with-ticket',
+    bug: 'a log keeps its ticket when it is truncated, so replay brings the removed batches back',
+    inject: () => overrideWithin(LogFiles.prototype, 'truncate', keepTicket)
+  },
+  {
+    name: 'roll-with-ticket',
+    bug: 'a log keeps its ticket in the next segment',
+    inject: () => overrideWithin(LogFiles.prototype, 'roll', keepTicket)
+  },
+  {
+    name: 'return-ticket-unsynced',
+    bug: 'a log returns its ticket without syncing its segment',
+    inject: () =>
+      overrideWithin(
+        LogFiles.prototype,
+        'returnTicket',
+        () => overrideGetter(LogFiles.prototype, 'isSynced', () => () => true)
+      )
+  },
+  {
+    name: 'cut-journaled-groups',
+    bug: 'after a failed sync, a log with a ticket is cut back to its synced offset',
+    inject: () => override(Log.prototype, 'handle', truth =>
+      function (this: Log, message, out) {
+        const files = filesOf(this)
+        const { ticket } = files
+        if (!files.isSuspect) return truth.call(this, message, out)
+        files.ticket = undefined
+        const event = truth.call(this, message, out)
+        files.ticket = ticket
+        return event
+      })
+  },
+  {
+    name: 'trust-failed-record',
+    bug: 'the groups of a record that was not written count as durable',
+    inject: () => override(Journal.prototype, 'add', truth =>
+      function (this: Journal, ticket, parts, bytes, position, endOffset, onRecorded) {
+        return truth.call(this, ticket, parts, bytes, position, endOffset, () => onRecorded(true))
+      })
+  },
+  {
+    name: 'continue-failed-journal',
+    bug: 'a journal takes more records after a failure',
+    inject: () => override(Journal.prototype, 'fail', () => () => {})
+  }
+]
+
+export const journal: readonly Mutation[] = bugs.map(bug => ({ ...bug, model: 'journal' }))
