@@ -48,13 +48,15 @@ export function paceJournals (world: World, counts: JournalCounts): () => void {
 
 /** The share of these seeds that keep their groups, delays, jobs and transactions, which cost several times more. */
 const featuresShare = 0.1
+/** The share of clusters, whose leaders truncate. The other seeds have one broker, which costs a third. */
+const clusterShare = 0.15
 
 /** Several synced partitions on each broker, for a few seconds of power losses, failed syncs and other disk faults. */
 export function journalShapeOf (world: World): Shape {
   const random = world.random('journal')
   const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!
   const shape = shapeOf(world)
-  const apart = pick(true, true, false)
+  const apart = random.next() >= clusterShare
   const replicas = apart ? 1 : pick(2, 3, 3)
   const others = ['kill', 'kill', 'dying-disk', 'failed-io', 'full-disk', 'stop', 'slow-disk']
   const kinds = ['crash', 'failed-sync', pick(...others), pick(...others, ...apart ? [] : ['pause', 'pause'])]
