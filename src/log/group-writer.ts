@@ -66,7 +66,7 @@ export class GroupWriter {
   bytes = 0
   /** Whether the group, and everything before it, is synced in the segment when the write completes. */
   synced = false
-  /** Whether the group is only written when the write completes, and the log must sync the segment to make it durable. */
+  /** Whether the log must still sync the segment after the write has completed, to make the group durable. */
   needsSync = false
   /** Whether the flush mode requires the group to be durable. */
   #isAlways = false

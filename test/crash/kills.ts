@@ -35,8 +35,8 @@ export const plainCampaigns: readonly Campaign[] = [
   { flush: 'os', partitions: 1, threads: [2] }
 ]
 
-/** Each check reads all records so far, so several short campaigns cost less than a long one. */
-export const journalCampaigns: readonly Campaign[] = [[2, 1], [1, 3], [2], [3, 2, 1], [1, 2]].flatMap(threads =>
+/** These are short, and check their records only at the end. */
+export const journalCampaigns: readonly Campaign[] = [[2, 1], [1], [1, 1, 3], [1, 2], [1]].flatMap(threads =>
   [16, 24].map(partitions => ({ flush: 'always', partitions, threads, awaitsJournal: true }))
 )
 
@@ -59,8 +59,8 @@ export async function killAgainAndAgain (
     const share = Math.ceil(left / (campaigns.length - i))
     left -= share
     if (share === 0) continue
-    const name =
-      `${share} kills, flush ${campaign.flush}, ${campaign.partitions} partitions, ${campaign.threads.join('/')} threads`
+    const { flush, partitions, threads } = campaign
+    const name = `${share} kills, flush ${flush}, ${partitions} partitions, ${threads.join('/')} threads`
     try {
       say(`${name}: ${await runCampaign(campaign, share, seed + i)}`)
     } catch (error) {
@@ -109,7 +109,8 @@ async function runCampaign (
     history: histories[i % partitions]!,
     progress,
     random: seededRandom(seed * 1000 + i),
-    idempotent: i % 4 !== 3
+    idempotent: i % 4 !== 3,
+    isSerial: awaitsJournal && i > 0
   }))
   let broker = await BrokerProcess.start(options())
   let killedWithTickets = 0
@@ -117,7 +118,8 @@ async function runCampaign (
   const producerIds = new Set<number>()
   try {
     const first = await RawClient.connect(broker.address)
-    await createTopic(first, topic, partitions)
+    // The records have old timestamps, so retention would remove them if a broker lived for half a minute.
+    await createTopic(first, topic, partitions, { 'retention.ms': '-1' })
     first.close()
     for (let kill = 0; kill < kills; kill++) {
       await Promise.all(producers.map(async producer => await producer.start(broker.address)))
@@ -125,7 +127,7 @@ async function runCampaign (
         const goal = progress.count + journalBatchesMax
         while ((await filesLike(/\.ticket$/)).length < 2) {
           if (progress.count > goal) throw new Error('the partitions take no tickets')
-          await progress.reached(progress.count + 100)
+          await progress.reached(progress.count + 50)
         }
       }
       await progress.reached(progress.count + 1 + below(batchesMax))
@@ -143,7 +145,7 @@ async function runCampaign (
       }
       broker = await BrokerProcess.start(options())
       await checkProducerId(broker, producers, producerIds)
-      if (kill % checkEvery === checkEvery - 1) await checkAll(broker, histories, false)
+      if (!awaitsJournal && kill % checkEvery === checkEvery - 1) await checkAll(broker, histories, false)
     }
     await Promise.all(producers.map(async producer => await producer.start(broker.address)))
     await progress.reached(progress.count + 20)

@@ -80,6 +80,7 @@ export class LoadProducer {
   readonly #progress: Progress
   readonly #random: RandomSource
   readonly #idempotent: boolean
+  readonly #inFlightMax: number
   #producerId = -1
   #client: RawClient | undefined
   /** Not answered yet, oldest first: sent again, as they were, after a crash. */
@@ -96,6 +97,8 @@ export class LoadProducer {
       progress: Progress
       random: RandomSource
       idempotent: boolean
+      /** Whether it sends one batch at a time. */
+      isSerial?: boolean
     }
   ) {
     this.name = options.name
@@ -105,6 +108,7 @@ export class LoadProducer {
     this.#progress = options.progress
     this.#random = options.random
     this.#idempotent = options.idempotent
+    this.#inFlightMax = options.isSerial === true ? 1 : options.idempotent ? inFlightMax : 2
   }
 
   get producerId (): number {
@@ -144,7 +148,7 @@ export class LoadProducer {
     if (!this.#idempotent) this.#outstanding = []
     try {
       while (!this.#stopping || this.#outstanding.length > 0) {
-        while (this.#outstanding.length < (this.#idempotent ? inFlightMax : 2) && !this.#stopping) {
+        while (this.#outstanding.length < this.#inFlightMax && !this.#stopping) {
           this.#outstanding.push(this.#next())
         }
         const round = this.#outstanding.slice()

@@ -44,8 +44,8 @@ export class FaultyFile {
 
   /** The lowest position of a write that no sync has covered; Infinity if there is none. */
   get unsyncedFrom (): number {
-    const unsynced = this.#changes.flatMap(change => 'size' in change || change.isDurable === true ? [] : change.position)
-    return Math.min(...unsynced)
+    const unsynced = this.#changes.filter(({ isDurable }) => isDurable !== true)
+    return Math.min(...unsynced.map(change => 'size' in change ? Infinity : change.position))
   }
 
   write (bytes: Uint8Array, position: number): void {

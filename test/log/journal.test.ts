@@ -188,8 +188,9 @@ t.test('the bytes of a record', async t => {
   const fields = ['53afd496', '0000002b', 'aabbccdd', '00000009', '4000000000000000']
   const group = ['00000005', '00000003', '4090000000000000', '010203']
   t.equal(Buffer.from(record).toString('hex'), [...fields, ...group].join('').padEnd(2 * 4096, '0'))
-  t.same([...recordsOf(record, 0xaabbccdd, 9)], [
-    { at: 0, number: 2, groups: [{ ticketNumber: 5, at: 40, bytes: 3, position: 1024 }] }
-  ])
+  t.same(
+    [...recordsOf(record, 0xaabbccdd, 9)],
+    [{ at: 0, number: 2, groups: [{ ticketNumber: 5, at: 40, bytes: 3, position: 1024 }] }]
+  )
   t.same([...recordsOf(record, 0xaabbccdd, 13)], [], 'a reused file has no records')
 })

@@ -2,7 +2,8 @@
  * Runs seed after seed until time is up, and notes what came of each in a file named by the state of the replicated
  * code: a run that was stopped goes on where it was, and several add up.
  *
- * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED] [--compaction | --journal]`
+ * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
+ * [--compaction | --journal]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. With `--compaction`
  * every seed has a compacted topic, and the file is `<state>-compaction.txt`. With `--journal` the seeds are short

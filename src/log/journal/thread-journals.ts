@@ -140,7 +140,7 @@ export class ThreadJournals {
     if (!journal.hasOrphans && !journal.hasTickets) await removeJournal(this.#options.disk, this.#folder, journal.id)
   }
 
-  /** Deletes the ended journals of this thread, and on thread 0 those of earlier runs, once their logs have replayed. */
+  /** Deletes the ended journals of this thread, and on thread 0 those of earlier runs, if no ticket names them. */
   async #sweep (): Promise<void> {
     const { disk, dataDir, run, thread } = this.#options
     this.#sweepAtTick = this.#ticks + this.#sweepTicks

@@ -162,7 +162,8 @@ export async function runJournalModel (seed: number): Promise<string | undefined
   const steps = 3000
   const faults = new Map<number, JournalFault>()
   for (let step = 0; step < steps;) {
-    faults.set(step += 1 + draws.below(draws.pick([40, 900])), draws.pick([...journalFaults, 'failed-sync', 'power-loss']))
+    step += 1 + draws.below(draws.pick([40, 900]))
+    faults.set(step, draws.pick([...journalFaults, 'failed-sync', 'power-loss']))
   }
   return (await walkJournals({ seed, steps, faults })).problem
 }

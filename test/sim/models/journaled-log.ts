@@ -37,7 +37,12 @@ export class JournaledLog implements EffectSink {
   #queue: Array<() => void> = []
   #post: (message: Message) => void = () => {}
 
-  constructor (machine: JournalMachine, partition: number, segmentBytesMax: number, violate: (problem: string) => void) {
+  constructor (
+    machine: JournalMachine,
+    partition: number,
+    segmentBytesMax: number,
+    violate: (problem: string) => void
+  ) {
     this.#machine = machine
     this.#partition = partition
     this.#segmentBytesMax = segmentBytesMax

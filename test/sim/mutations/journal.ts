@@ -83,10 +83,15 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'trust-failed-record',
     bug: 'the groups of a record that was not written count as durable',
-    inject: () => override(Journal.prototype, 'add', truth =>
-      function (this: Journal, ticket, parts, bytes, position, endOffset, onRecorded) {
-        return truth.call(this, ticket, parts, bytes, position, endOffset, () => onRecorded(true))
-      })
+    inject: () =>
+      override(
+        Journal.prototype,
+        'add',
+        truth =>
+          function (this: Journal, ticket, parts, bytes, position, endOffset, onRecorded) {
+            return truth.call(this, ticket, parts, bytes, position, endOffset, () => onRecorded(true))
+          }
+      )
   },
   {
     name: 'continue-failed-journal',
