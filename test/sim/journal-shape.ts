@@ -15,13 +15,18 @@ export function journalLine ([groups, reuses, failures, reads]: JournalCounts): 
   return `${groups} journaled groups, ${reuses} reused files, ${failures} failed journals, ${reads} files replayed`
 }
 
-/** Lowers the limits so that a few batches fill a journal, and counts into `counts`. @returns how to undo it */
-export function paceJournals (world: World, counts: JournalCounts): () => void {
+/**
+ * Lowers the limits so that a few batches fill a journal, and counts into `counts`.
+ * @param isEager  whether logs use a journal even if they hardly ever sync at the same time
+ * @returns how to undo it
+ */
+export function paceJournals (world: World, counts: JournalCounts, isEager: boolean): () => void {
   const random = world.random('journal-pace')
   const pick = (...items: readonly number[]): number => items[Math.floor(random.next() * items.length)]!
-  const pace = { fileBytes: pick(8192, 16_384, 65_536), logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) }
+  const fileBytes = pick(8192, 16_384, 65_536)
+  const eager = isEager ? { logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) } : {}
   return undoAll(
-    adjust(journalPace, { ...pace, idleTicks: pick(1, 5), retryTicks: 1 }),
+    adjust(journalPace, { fileBytes, ...eager, idleTicks: pick(1, 5), retryTicks: 1 }),
     override(Journal.prototype, 'add', add =>
       function (this: Journal, ...group) {
         const isTaken = add.apply(this, group)

@@ -150,7 +150,7 @@ export class Simulation {
     const takeOut = this.#mutation?.inject()
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
-      paceJournals(this.world, this.#journalCounts)
+      paceJournals(this.world, this.#journalCounts, this.#scenario === undefined)
     )
     this.#watch.begin()
     try {
