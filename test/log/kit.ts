@@ -40,7 +40,6 @@ export interface OpenInput {
   readonly replay?: LogReplay
   readonly keptFrom?: () => number
   readonly cleaner?: Cleaner
-  readonly clock?: Clock
   readonly journals?: ThreadJournals
 }
 
