@@ -59,6 +59,9 @@ export async function runMoves (moves: number, onRound?: (byClient: Report['depa
       assert.doesNotMatch(readFileSync(join(folder, 'broker.log'), 'utf8'), /connection closed|"level":"error"/)
       onRound?.(departures)
     }
+  } catch (error) {
+    console.error(readFileSync(join(folder, 'broker.log'), 'utf8').slice(-8000))
+    throw error
   } finally {
     await broker.stop()
     rmSync(folder, { recursive: true })
