@@ -97,8 +97,12 @@ t.test('logs that sync together share one synced write, and a clean stop leaves 
 
 const withoutJournal: Readonly<Record<string, (folder: Folder) => void>> = {
   'for two logs': folder => folder.hosts.splice(2),
-  'below its feature level': folder => folder.isAllowed = false,
-  'on a nearly full disk': folder => folder.disk.capacity = 100_000
+  'below its feature level': folder => {
+    folder.isAllowed = false
+  },
+  'on a nearly full disk': folder => {
+    folder.disk.capacity = 100_000
+  }
 }
 for (const [name, prepare] of Object.entries(withoutJournal)) {
   t.test(`there is no journal ${name}`, async t => {

@@ -38,8 +38,8 @@ export class JournalMachine {
     this.#random = seededRandom(seed + 1e6)
     // On a slow machine, plain writes move to the pool.
     const writeMs = draws.pick([0, 0, 0, 20])
-    let clockMs = 0
-    this.clock = { monotonicMs: () => clockMs += writeMs, wallMs: () => 1000 }
+    let readings = 0
+    this.clock = { monotonicMs: () => ++readings * writeMs, wallMs: () => 1000 }
     this.disk = this.#adopt(new FaultyDisk({
       random: this.#random,
       delayMs: operation => draws.below(operation === 'sync' ? 12 : 3),
@@ -99,7 +99,9 @@ export class JournalMachine {
       threads: 1,
       random: this.#random,
       isAllowed: () => true,
-      onRecord: groups => this.journaledGroups += groups,
+      onRecord: groups => {
+        this.journaledGroups += groups
+      },
       onFailure: () => {}
     })
     return { index, journals, isDead: false }

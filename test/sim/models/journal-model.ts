@@ -39,10 +39,12 @@ class JournalModel {
     this.#draws = draws
     this.#calm = draws.pick([1, 3, 6])
     this.machine = new JournalMachine(seed, draws)
+    const violate = (problem: string): void => {
+      this.problem ??= problem
+    }
     this.#logs = Array.from(
       { length: logCount },
-      (_, partition) =>
-        new JournaledLog(this.machine, partition, draws.pick([4000, 1 << 20, 1 << 20]), text => this.problem ??= text)
+      (_, partition) => new JournaledLog(this.machine, partition, draws.pick([4000, 1 << 20, 1 << 20]), violate)
     )
   }
 
