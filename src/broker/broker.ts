@@ -30,6 +30,8 @@ import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
+import { createGuestTable } from '../net/kafka/moves/guests.ts'
+import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import { peerCalls, shareSecurityFiles, watchSecurityFiles, watchTokenKeys } from './main-security.ts'
@@ -119,6 +121,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
     ...settings,
+    // The faster paths rely on experimental parts of Node, which must not put another program at risk unasked.
+    io: settings.io ?? 'portable',
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
   const clock = openClock(clockOption, config)
@@ -351,6 +355,7 @@ function reactorInit (
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
+    guestTable: threads > 1 && movesProblem(config) === undefined ? createGuestTable(threads) : undefined,
     threads,
     logger,
     poolSize: poolSize(),
