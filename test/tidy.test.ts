@@ -31,7 +31,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   net: ['base', 'protocol', 'runtime', 'sasl', 'security'],
   discovery: ['base', 'disk'],
   client: ['base', 'record', 'protocol', 'sasl'],
-  jobs: ['base', 'client']
+  jobs: ['base', 'client'],
+  console: ['base', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
 const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.ts$/

@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 11 } as const
+export const featureRange = { min: 1, max: 12 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -53,6 +53,12 @@ export const securityLevel = 10
  */
 export const journalLevel = 11
 
+/**
+ * From this level on, brokers serve the console: they accept clients on their links, and know the APIs and the metadata
+ * records that it needs.
+ */
+export const consoleLevel = 12
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -68,5 +74,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   8: 'postponed jobs, and a count of the crashes of each job',
   9: 'log compaction, log-append timestamps, and replication throttles',
   10: 'users, ACLs, quotas and several listeners',
-  11: 'journals, through which partitions share their syncs'
+  11: 'journals, through which partitions share their syncs',
+  12: 'the console, the HTTP API and alerts'
 }

@@ -47,8 +47,8 @@ export interface OpenClient {
 
 const works = { OrderedWork, BatchWork, TransactionalWork }
 
-export const openClient = (options: ClusterOptions, handlers?: Runs): OpenClient =>
-  clientOn(new Cluster(options), handlers)
+export const openClient = (cluster: ClusterOptions | Cluster, handlers?: Runs): OpenClient =>
+  clientOn(cluster instanceof Cluster ? cluster : new Cluster(cluster), handlers)
 
 export function clientOn (cluster: Cluster, handlers = new Runs('client')): OpenClient {
   const admission = new Admission()

@@ -1,9 +1,10 @@
 /** The public client class. This module stays small, because the first call loads the implementation. */
 import { setImmediate } from 'node:timers/promises'
+import { formatAddress } from '../base/address.ts'
 import { Admin } from './admin/admin.ts'
 import type { Bytes } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
-import type { ClusterOptions } from './cluster/cluster.ts'
+import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
 import { type CloseOptions, Runs } from './runs.ts'
@@ -37,7 +38,7 @@ const producersMax = 1000
  * const { id } = await client.delayedProducer().produceDelayed({ topic: 'orders', value: 'hello' }, '10s')
  */
 export class RingMQ {
-  readonly #cluster: ClusterOptions
+  #cluster: ClusterOptions | Cluster
   readonly #delayedProducer = new DelayedProducer(new LazyParts(async () => (await this.#open()).delayed))
   /** The cached producers, oldest first, keyed by transactional id or else by their settings. */
   readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
@@ -65,6 +66,13 @@ export class RingMQ {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: RingMQOptions) {
     this.#cluster = clusterAt(options)
+  }
+
+  /** Returns a client that uses an existing pool of connections, and closes it in the end. @internal */
+  static on (cluster: Cluster): RingMQ {
+    const client = new RingMQ({ brokers: formatAddress(cluster.address) })
+    client.#cluster = cluster
+    return client
   }
 
   /**

@@ -1,0 +1,51 @@
+/**
+ * What a route gets with each request: the caller, and clients that act as the caller. Brokers check, count and audit
+ * the requests of these clients like those of any other, so no route checks rights itself.
+ */
+import type { Cluster } from '../client/cluster/cluster.ts'
+import { JobClient } from '../client/jobs/job-client.ts'
+import { clientOn, type OpenClient } from '../client/open-client.ts'
+import { RingMQ } from '../client/ringmq.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
+import type { Caller } from '../security/caller.ts'
+
+/** The clients of one caller. They share one pool of connections and outlive a request, so no route may close them. */
+export interface Clients {
+  readonly client: RingMQ
+  /** The metadata and the connections. A long poll needs a connection of its own, from `openTo`. */
+  readonly cluster: Cluster
+  /** The SDK's inner parts, for what `client` does not offer. */
+  readonly parts: OpenClient
+  readonly jobs: JobClient
+  /** Sends one request, without retries. @param broker  the id of the broker to ask; any broker by default */
+  request<A extends AnyApi>(
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    broker?: number
+  ): Promise<ResponseToRead<A>>
+}
+
+export interface Door extends Clients {
+  readonly caller: Caller
+  /** The id of the broker that received the HTTP request. */
+  readonly nodeId: number
+  /** Aborted when the response is complete, the client has left, or its login has ended. */
+  readonly signal: AbortSignal
+}
+
+/** Hono's environment: a handler finds the door at `context.env.door`. */
+export interface DoorEnv {
+  readonly Bindings: { readonly door: Door }
+}
+
+export function clientsOn (cluster: Cluster): Clients {
+  return {
+    client: RingMQ.on(cluster),
+    cluster,
+    parts: clientOn(cluster),
+    jobs: new JobClient(cluster),
+    request: async (api, version, request, broker) =>
+      await (await (broker === undefined ? cluster.any() : cluster.to(broker))).request(api, version, request)
+  }
+}
