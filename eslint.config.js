@@ -8,7 +8,7 @@ export default [
   {
     // An import of types alone must vanish when types are stripped: `import { type X }` would still load the module,
     // and with it, in every thread, whatever that one imports.
-    files: ['**/*.ts'],
+    files: ['**/*.{ts,tsx}'],
     plugins: { '@typescript-eslint': plugins['typescript-eslint'].plugin },
     rules: { '@typescript-eslint/no-import-type-side-effects': 'error' }
   }

@@ -1,6 +1,6 @@
 /**
- * Compiles src into dist. It runs on any Node.js: npm calls it with the user's own when it installs the package from
- * git.
+ * Compiles src into dist, and bundles the console's page. It runs on any Node.js: npm calls it with the user's own when
+ * it installs the package from git.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
@@ -11,6 +11,6 @@ const compiler = 'node_modules/typescript-native/bin/tsc'
 const needsNoBuild = !existsSync(compiler) && ['ci', 'install'].includes(process.env.npm_command ?? '')
 if (!needsNoBuild) {
   rmSync('dist', { recursive: true, force: true })
-  process.exitCode =
-    spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: 'inherit' }).status ?? 1
+  const run = (...args) => spawnSync(process.execPath, args, { stdio: 'inherit' }).status ?? 1
+  process.exitCode = run(compiler, '-p', 'tsconfig.build.json') || run('scripts/build-ui.mjs')
 }

@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs'
 const docsCheck = 'scripts/docs-check.ts'
 const steps: ReadonlyArray<[name: string, args: readonly string[]]> = [
   ['types', ['node_modules/typescript-native/bin/tsc', '-p', '.']],
+  ['types of the page', ['node_modules/typescript-native/bin/tsc', '-p', 'src/ui']],
   ['format', ['node_modules/dprint/bin.cjs', 'check']],
   ['lint', ['node_modules/eslint/bin/eslint.js', '.', '--max-warnings', '0']],
   ['tidy', ['scripts/test.ts', 'test/tidy.test.ts']],

@@ -1,0 +1,55 @@
+/**
+ * Serves the console's page at /ui. The files are the same for every caller and contain no data, so they need no login.
+ */
+import { readFile } from 'node:fs/promises'
+import { Hono } from 'hono'
+import { etag } from 'hono/etag'
+
+/** The path is the same from src/console and from dist/console. */
+const folder = new URL('../../dist/ui/', import.meta.url)
+
+const assetTypes = new Map([
+  ['console.js', 'text/javascript; charset=utf-8'],
+  ['console.css', 'text/css; charset=utf-8'],
+  ['icon.svg', 'image/svg+xml'],
+  ['licenses.txt', 'text/plain; charset=utf-8']
+])
+
+/** Producers control what operators view, so the page can neither run nor load anything but its own files. */
+const contentSecurityPolicy = [
+  "default-src 'none'",
+  ...['script', 'style', 'img', 'connect'].map(kind => `${kind}-src 'self'`),
+  ...['frame-ancestors', 'base-uri', 'form-action', 'trusted-types'].map(directive => `${directive} 'none'`),
+  "require-trusted-types-for 'script'"
+].join('; ')
+
+const headers = {
+  'content-security-policy': contentSecurityPolicy,
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+  // File names carry no hash: during a rolling upgrade, a load balancer may send each request to another release.
+  'cache-control': 'no-cache'
+}
+
+export const ui = new Hono()
+  .use('/ui/*', etag())
+  .get('/ui/assets/:name', context => {
+    const name = context.req.param('name')
+    const type = assetTypes.get(name)
+    return type === undefined ? context.notFound() : fileResponse(name, type)
+  })
+  // The page finds its screen from the address.
+  .get('/ui/*', () => fileResponse('index.html', 'text/html; charset=utf-8'))
+
+async function fileResponse (name: string, type: string): Promise<Response> {
+  try {
+    return new Response(await readFile(new URL(name, folder)), { headers: { ...headers, 'content-type': type } })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    return new Response("The console's page is not built. Run `npm ci` or `npm run build:ui` in RingMQ's folder.\n", {
+      status: 503,
+      headers: { ...headers, 'content-type': 'text/plain; charset=utf-8' }
+    })
+  }
+}
