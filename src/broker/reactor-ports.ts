@@ -85,7 +85,10 @@ export function nodePorts (
     random: cryptoRandom,
     disk: config.dataDir === 'memory'
       ? new MemoryDisk(clock)
-      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors, { isPrivate: config.securityMode !== 'off' }),
+      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors, {
+        isPrivate: config.securityMode !== 'off',
+        allowsDirect: config.io === 'auto'
+      }),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
     pageCache: openPageCache(config, new MetricRow(init.metrics, 1 + thread), log.logger),

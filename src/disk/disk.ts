@@ -50,9 +50,17 @@ export interface DiskFile {
   close(): Promise<void>
 }
 
+export interface OpenOptions {
+  /**
+   * Lets synced writes bypass the page cache, which saves CPU time for data that is rarely read. It takes effect for as
+   * long as the file system accepts the alignment of each write's memory, position and length.
+   */
+  readonly isDirect?: boolean
+}
+
 export interface Disk {
   /** 'write' creates the file if it is missing and allows reads too. @throws ENOENT for 'read' of a missing file */
-  open(path: string, mode: 'read' | 'write'): Promise<DiskFile>
+  open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
   /** Makes the folder and any missing parents. Only the parents are synced. */
   makeFolder(path: string): Promise<void>
   /** Makes creations, renames and removals in this folder durable. */
@@ -216,6 +224,7 @@ class RealFile implements DiskFile, IoJob {
    * and on platforms where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
   #syncsSeparately = process.platform !== 'linux'
+  #isDirect: boolean
   #inFlight = 0
   #whenIdle: (() => void) | undefined
   #parts: readonly Uint8Array[] = []
@@ -226,7 +235,8 @@ class RealFile implements DiskFile, IoJob {
   #done: DiskDone | undefined
   #closed: Promise<void> | undefined
 
-  constructor (path: string, fd: number, quotas: Quotas, descriptors: Descriptors) {
+  constructor (path: string, fd: number, quotas: Quotas, descriptors: Descriptors, isDirect: boolean) {
+    this.#isDirect = isDirect
     this.path = path
     this.fd = fd
     this.quotas = quotas
@@ -261,7 +271,8 @@ class RealFile implements DiskFile, IoJob {
   /** Starts or continues the write. The caller holds a slot of the sync quota. */
   start (): void {
     if (this.#sync && this.#syncFd < 0 && !this.#syncsSeparately) {
-      fs.open(this.path, fs.constants.O_WRONLY | fs.constants.O_DSYNC, this.#onSyncFd)
+      const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants
+      fs.open(this.path, O_WRONLY | O_DSYNC | (this.#isDirect ? O_DIRECT : 0), this.#onSyncFd)
       return
     }
     const fd = this.#sync && !this.#syncsSeparately ? this.#syncFd : this.fd
@@ -271,7 +282,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   readonly #onSyncFd = (error: NodeJS.ErrnoException | null, fd: number): void => {
-    if (error !== null && !isOutOfDescriptors(error)) return this.#finish(error)
+    if (error !== null && !isOutOfDescriptors(error)) return this.#fail(error)
     if (error === null && this.#descriptors.shortageAt(fd) === undefined) this.#syncFd = fd
     else {
       this.#syncsSeparately = true
@@ -281,7 +292,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   readonly #onWritten = (error: NodeJS.ErrnoException | null, written: number): void => {
-    if (error !== null) return this.#finish(error)
+    if (error !== null) return this.#fail(error)
     this.#written += written
     this.#left -= written
     if (this.#left === 0) {
@@ -293,6 +304,16 @@ class RealFile implements DiskFile, IoJob {
     this.#position += written
     this.#parts = restOf(this.#parts, written)
     this.start()
+  }
+
+  /** EINVAL means that the file system rejects direct I/O or its alignment, so the write continues without it. */
+  #fail (error: NodeJS.ErrnoException): void {
+    if (!this.#isDirect || error.code !== 'EINVAL') return this.#finish(error)
+    const fd = this.#syncFd
+    this.#isDirect = false
+    this.#syncFd = -1
+    if (fd < 0) this.start()
+    else fs.close(fd, () => this.start())
   }
 
   #finish (error: Error | undefined): void {
@@ -370,13 +391,15 @@ export class RealDisk implements Disk {
   readonly #quotas: Quotas
   readonly #descriptors: Descriptors
   readonly #modes: typeof privateModes
+  readonly #allowsDirect: boolean
 
-  /** `isPrivate`: only the owner may use new files and folders. */
+  /** `isPrivate`: only the owner may use new files and folders. `allowsDirect`: see {@link OpenOptions.isDirect}. */
   constructor (
     quotas: DiskQuotas = diskQuotas(4, 1),
     descriptors = new Descriptors(Infinity),
-    { isPrivate = false } = {}
+    { isPrivate = false, allowsDirect = false } = {}
   ) {
+    this.#allowsDirect = allowsDirect
     this.#modes = isPrivate ? privateModes : usualModes
     this.#descriptors = descriptors
     this.#quotas = {
@@ -386,9 +409,10 @@ export class RealDisk implements Disk {
     }
   }
 
-  async open (path: string, mode: 'read' | 'write'): Promise<DiskFile> {
+  async open (path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile> {
     const flags = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR | fs.constants.O_CREAT
-    return new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors)
+    const isDirect = this.#allowsDirect && options?.isDirect === true
+    return new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, isDirect)
   }
 
   async makeFolder (path: string): Promise<void> {

@@ -11,6 +11,7 @@ import { isMissing, RealDisk } from '../../src/disk/disk.ts'
 import { FolderLockedError } from '../../src/disk/folder-lock.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { readAt, readChecked, replaceWhole, syncFile, writeAt, writeChecked } from '../../src/disk/checked-file.ts'
+import { RecordBuilder } from '../../src/log/journal/journal-format.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { batchOf, LogHost, readAll } from '../log/kit.ts'
 import type { Term } from '../../src/base/domain/ids.ts'
@@ -55,6 +56,28 @@ t.test('files: write, read, cut, list, rename, remove', async t => {
   t.ok(isMissing(Object.assign(new Error('x'), { code: 'ENOENT' })))
   t.ok(await disk.freeBytes(root) > 0)
   await disk.removeFolder(folder)
+})
+
+t.test('direct writes are readable, and go through the page cache once one is not aligned', async t => {
+  const path = join(root, 'direct')
+  const isDirect = () =>
+    fs.readdirSync('/proc/self/fd').filter(fd => linkOf(fd) === fs.realpathSync(path)).some(fd => {
+      const [, flags] = /flags:\s*(\d+)/.exec(fs.readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))!
+      return (parseInt(flags!, 8) & fs.constants.O_DIRECT) !== 0
+    })
+  const file = await new RealDisk(undefined, undefined, { allowsDirect: true }).open(path, 'write', { isDirect: true })
+  t.teardown(async () => await file.close())
+  file.writeNow([new Uint8Array(8192)], 0)
+  const builder = new RecordBuilder(8192)
+  builder.add(1, [Buffer.from('group')], 5, 0)
+  const record = builder.finish(7, 0, 0)
+  await writeAt(file, [record], 4096, true)
+  // Other file systems may reject direct I/O, or accept any alignment.
+  const isExt4 = fs.statfsSync(path).type === 0xef53
+  if (isExt4) t.ok(isDirect(), 'a record of a journal is aligned')
+  await writeAt(file, [Buffer.from('odd')], 1, true)
+  if (isExt4) t.notOk(isDirect())
+  t.same(fs.readFileSync(path), Buffer.concat([Buffer.from('\0odd'), new Uint8Array(4092), record]))
 })
 
 t.test('short of descriptors a file has one, and its writes are synced all the same', async t => {

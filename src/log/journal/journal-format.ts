@@ -88,7 +88,8 @@ export class RecordBuilder {
 
   /** @param bytesMax  a multiple of {@link blockBytes} */
   constructor (bytesMax: number) {
-    this.#bytes = new Uint8Array(bytesMax)
+    // V8 maps a resizable buffer at a page boundary, which direct I/O needs.
+    this.#bytes = new Uint8Array(new ArrayBuffer(bytesMax, { maxByteLength: bytesMax }), 0, bytesMax)
     this.#view = new DataView(this.#bytes.buffer)
   }
 

@@ -214,7 +214,7 @@ export class Journal {
   async #createFile (index: number): Promise<DiskFile> {
     const { disk, folder, id, fileBytes } = this.#options
     const zeros = new Uint8Array(Math.min(recordBytesMax, fileBytes))
-    const file = await disk.open(journalPath(folder, id, index), 'write')
+    const file = await disk.open(journalPath(folder, id, index), 'write', { isDirect: true })
     try {
       for (let at = 0; at < fileBytes; at += zeros.length) await writeAt(file, [zeros], at, false)
       await syncFile(file)
@@ -232,7 +232,7 @@ export class Journal {
     if (this.hasEnded) return undefined
     await disk.rename(journalPath(folder, id, index - filesMax), journalPath(folder, id, index))
     await disk.syncFolder(folder)
-    return await disk.open(journalPath(folder, id, index), 'write')
+    return await disk.open(journalPath(folder, id, index), 'write', { isDirect: true })
   }
 
   /** Syncs, one by one, each log that is not synced up to the offset that `endOf` returns for it. */
