@@ -30,6 +30,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   actors: ['base', 'record', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
   net: ['base', 'protocol', 'runtime', 'sasl', 'security'],
   discovery: ['base', 'disk'],
+  monitor: ['base', 'disk'],
   client: ['base', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'client'],
   console: ['base', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']

@@ -123,6 +123,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...settings,
     // The faster paths rely on experimental parts of Node, which must not put another program at risk unasked.
     io: settings.io ?? 'portable',
+    monitorIntervalMs: settings.monitorIntervalMs ?? 0,
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
   const clock = openClock(clockOption, config)

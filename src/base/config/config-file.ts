@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import type { Document, LineCounter, YAMLError } from 'yaml'
 import { suggestion } from '../text/nearest.ts'
-import { ConfigError, type Given, type Setting } from './setting.ts'
+import { ConfigError, type Given, type Setting, shownValue } from './setting.ts'
 
 /** The package is loaded with the first file, so a broker that is configured by flags does not pay for it. */
 const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
@@ -71,11 +71,8 @@ export function readConfigFile (
       const fileValue = settings[name]!.isText === true && typeof value !== 'object' ? written : value
       const before = given.get(name)
       if (before !== undefined && String(before.value) !== String(fileValue)) {
-        problems.push(
-          `${key}: ${JSON.stringify(fileValue)} (from ${place}) contradicts ${
-            JSON.stringify(before.value)
-          } (from ${before.from}); keep one of them`
-        )
+        const [now, earlier] = [fileValue, before.value].map(one => JSON.stringify(shownValue(settings[name]!, one)))
+        problems.push(`${key}: ${now} (from ${place}) contradicts ${earlier} (from ${before.from}); keep one of them`)
       }
       given.set(name, { value: fileValue, from: place })
     }

@@ -4,6 +4,7 @@
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { listenersOf } from './listeners.ts'
+import { monitorProblems, monitorSettings } from './monitor-settings.ts'
 import { missingSecuritySettings, securitySettings } from './security-settings.ts'
 import { suggestion } from '../text/nearest.ts'
 import {
@@ -381,6 +382,7 @@ export const settings = {
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
   ...securitySettings,
+  ...monitorSettings,
 
   compressionEnabled: setting(
     'compression_enabled',
@@ -538,7 +540,7 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
     )
   }
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
-  if (problems.length === 0) problems.push(...missingSecuritySettings(config))
+  if (problems.length === 0) problems.push(...missingSecuritySettings(config), ...monitorProblems(config))
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
   return !given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener)

@@ -37,7 +37,13 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly short?: string
   /** Set if the value is validated but has no effect. */
   readonly unused?: Unused
+  /** Set if the value may hold secrets. Whatever prints settings must use {@link shownValue}. */
+  readonly isSecret?: true
 }
+
+/** Returns a setting's value for logs, errors and other output. */
+export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
+  isSecret === true && String(value) !== '' ? '[hidden]' : value
 
 /** Describes a setting that existing configuration files contain, but that RingMQ does not need, or not yet. */
 export interface Unused {
@@ -272,7 +278,7 @@ export const setting = <T>(
   fallback: Setting['fallback'],
   kind: Kind<T>,
   meaning: string,
-  more: Pick<Setting, 'alias' | 'short' | 'unused'> = {}
+  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret'> = {}
 ): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
 /** The validated values by setting name. */
@@ -355,7 +361,7 @@ export function checkValues<Settings extends Record<string, Setting>> (
     if (result.success) values[name] = result.output
     else {
       problems.push(
-        `${typed ?? key}: ${quoted(value)} ${
+        `${typed ?? key}: ${settings[name]!.isSecret === true ? 'the value' : quoted(value)} ${
           typed === undefined ? `(from ${from}) ` : ''
         }is not allowed; allowed: ${allowed}${hintOn(value)}`
       )

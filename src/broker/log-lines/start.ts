@@ -1,5 +1,6 @@
 /** The fields of the broker's start line in the log: its version, addresses, data folder and settings. */
 import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../base/config/config.ts'
+import { shownValue } from '../../base/config/setting.ts'
 import { formatAddress } from '../../base/address.ts'
 
 /** @param port  the client port that was bound */
@@ -20,5 +21,5 @@ export function startFields (version: string, config: BrokerConfig, port: number
 export function changedSettings (config: BrokerConfig): Record<string, unknown> {
   const defaults = brokerConfig()
   const changed = settingNames.filter(name => JSON.stringify(config[name]) !== JSON.stringify(defaults[name]))
-  return Object.fromEntries(changed.map(name => [settings[name].key, config[name]]))
+  return Object.fromEntries(changed.map(name => [settings[name].key, shownValue(settings[name], config[name])]))
 }

@@ -2,7 +2,7 @@
 import { clientSettings, loadClient } from '../../base/config/client-config.ts'
 import { settingFlag, settings } from '../../base/config/config.ts'
 import { isClientFile } from '../../base/config/config-file.ts'
-import type { Setting } from '../../base/config/setting.ts'
+import { type Setting, shownValue } from '../../base/config/setting.ts'
 import { exactDuration, exactSize } from '../../base/text/units.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
@@ -27,7 +27,7 @@ export function showConfig (flags: BrokerFlags): void {
   const { settings, config, given } = load(flags.config as string | undefined, flags)
   const shown = Object.entries(settings).map(([name, { key, unit }]) => ({
     key,
-    value: config[name],
+    value: shownValue(settings[name]!, config[name]),
     unit,
     from: given.get(name) ?? 'default'
   }))

@@ -1,0 +1,299 @@
+/**
+ * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
+ * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
+ */
+import type { MonitorConfig } from '../base/config/monitor-settings.ts'
+import type { RuleName } from '../base/domain/alert.ts'
+import { exactDuration } from '../base/text/units.ts'
+import type { Sample, Signal, Values } from './sample.ts'
+
+export interface Rule {
+  readonly severity: 'critical' | 'warning'
+  /** What an alert is about. In PromQL the label has the same name, except `consumergroup` for a group. */
+  readonly resource: 'cluster' | 'broker' | 'topic' | 'group' | 'tube'
+  /**
+   * Which broker reports the alert: the active `controller`, the `leader` of the group or tube, or `each` broker for
+   * itself. In Prometheus the last kind keeps the label `instance`.
+   */
+  readonly reporter: 'controller' | 'leader' | 'each'
+  /** The condition in words, with its thresholds. */
+  readonly condition: string
+  readonly remedy: string
+  /** How long the condition must hold before the alert fires. */
+  readonly forMs: number
+  /** How long an event counts after it was seen. In PromQL this is the range of `increase`. */
+  readonly windowMs?: number
+  readonly promql: string
+  /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
+  check(sample: Sample): Values | undefined
+  summary(subject: string, value: number): string
+}
+
+/** A group's lag counts as rising if it is higher than it was this long ago. */
+export const lagStepMs = ({ alertsLagForMs }: MonitorConfig): number => Math.ceil(alertsLagForMs / 3)
+
+export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Rule>> {
+  const { alertsForMs: forMs, alertsBrokerForMs, alertsDiskPercent, alertsSkewRate, alertsFailedLogins } = config
+  const [late, overdue, lagAge, jobWait, certificate] = [
+    config.alertsLateMs / 1000,
+    config.alertsOverdueMs / 1000,
+    config.alertsLagAgeMs / 1000,
+    config.alertsJobWaitMs / 1000,
+    config.alertsCertificateMs / 1000
+  ]
+  const skew = config.alertsSkewPercent / 100
+  const lagStep = exactDuration(lagStepMs(config))
+  const routingWindowMs = Math.ceil(forMs / 2) || 1
+  const own = { resource: 'broker', reporter: 'each', forMs } as const
+  const ofGroup = (metric: string): string => `max by (job, consumergroup) (ringmq_consumergroup_${metric})`
+  return {
+    BrokerDown: {
+      severity: 'critical',
+      resource: 'broker',
+      reporter: 'controller',
+      condition: 'A broker is down',
+      remedy: 'Start the broker, or replace it. Its log says why it stopped.',
+      forMs: alertsBrokerForMs,
+      promql: 'max by (job, broker) (ringmq_broker_down) > 0',
+      check: above('isDown.broker', 0),
+      summary: broker => `Broker ${broker} is down`
+    },
+    NoController: {
+      ...own,
+      severity: 'critical',
+      condition: 'A broker knows no active controller',
+      remedy: 'Start the missing brokers, or repair the network. Until then, topics and users cannot change.',
+      promql: 'ringmq_controller_known == 0',
+      check: above('hasNoController', 0),
+      summary: broker => `Broker ${broker} knows no active controller`
+    },
+    OfflinePartitions: {
+      severity: 'critical',
+      resource: 'cluster',
+      reporter: 'controller',
+      condition: 'A partition has no leader',
+      remedy: 'Start the missing brokers. "ringmq cluster status" names the partitions.',
+      forMs,
+      promql: 'max by (job) (ringmq_offline_partitions and ringmq_active_controller == 1) > 0',
+      check: above('offline', 0),
+      summary: (_, count) => `No leader for ${counted(count, 'partition')}`
+    },
+    UnderReplicated: {
+      severity: 'warning',
+      resource: 'broker',
+      reporter: 'controller',
+      condition: 'A broker has replicas that are out of sync',
+      remedy: "Check the broker's disk and network, and the replication throttle.",
+      forMs: alertsBrokerForMs,
+      promql: 'max by (job, broker) (ringmq_broker_replicas_behind) > 0',
+      check: above('behind.broker', 0),
+      summary: (broker, count) => `Broker ${broker} has ${counted(count, 'replica')} out of sync`
+    },
+    QuarantinedPartitions: {
+      ...own,
+      severity: 'critical',
+      condition: 'A partition is not served, because its log is damaged',
+      remedy: "The broker's log names the partition. Restore it from a backup, or delete its topic.",
+      promql: 'ringmq_quarantined_partitions > 0',
+      check: above('quarantined', 0),
+      summary: (broker, count) => `Broker ${broker} has ${counted(count, 'damaged partition')}`
+    },
+    DiskFull: {
+      ...own,
+      severity: 'critical',
+      condition: `The disk of the data folder is more than ${alertsDiskPercent} % full`,
+      remedy: 'Enlarge the disk, or lower the retention of the largest topics.',
+      promql: `ringmq_disk_used_ratio > ${alertsDiskPercent / 100}`,
+      check: above('broker.diskUsed', alertsDiskPercent / 100),
+      summary: (broker, share) => `The disk of broker ${broker} is ${Math.round(100 * share)} % full`
+    },
+    TopicSkew: {
+      severity: 'warning',
+      resource: 'topic',
+      reporter: 'controller',
+      condition: `An ordered topic's busiest partition gets more than ${skew} times the mean of the others, ` +
+        `and more than ${alertsSkewRate} messages/s`,
+      remedy: 'One message group dominates. Split it into several groups, for example by customer or order.',
+      forMs: config.alertsSkewForMs,
+      promql: `max by (job, topic) (ringmq_topic_skew_ratio > ${skew} and ` +
+        `ringmq_topic_busiest_partition_rate > ${alertsSkewRate})`,
+      check: above(
+        'busiestRate.topic',
+        alertsSkewRate,
+        (sample, topic) => sample.get('topic.skew', topic) > skew
+      ),
+      summary: (topic, rate) =>
+        `One partition of topic ${topic} gets ${Math.round(rate)} messages/s, far above the rest`
+    },
+    RoutingFailures: {
+      ...own,
+      severity: 'warning',
+      condition: 'Ordered messages cannot be assigned a partition',
+      remedy: 'New message groups need the controller. Check that a majority of the brokers is running.',
+      windowMs: routingWindowMs,
+      promql: `increase(ringmq_ordered_routing_failures_total[${exactDuration(routingWindowMs)}]) > 0`,
+      check: above('routingFailures', 0),
+      summary: broker => `Broker ${broker} cannot route ordered messages`
+    },
+    DeliveriesLate: {
+      ...own,
+      severity: 'warning',
+      condition: `More than 1 % of the delayed messages are delivered over ${span(late)} late`,
+      remedy: "Check the broker's CPU, disk and clock, and spread due times that coincide.",
+      promql: `histogram_quantile(0.99, rate(ringmq_pending_late_seconds_bucket[1m])) > ${late}`,
+      check: above('broker.lateP99', late),
+      summary: (broker, seconds) => `Broker ${broker} delivers delayed messages up to ${span(seconds)} late`
+    },
+    DeliveriesOverdue: {
+      ...own,
+      severity: 'critical',
+      condition: `A delayed message is more than ${span(overdue)} overdue`,
+      remedy: "Check the broker's free disk space, and its log for a segment that cannot be read.",
+      forMs: 0,
+      promql: `ringmq_pending_overdue_seconds > ${overdue}`,
+      check: above('broker.overdue', overdue),
+      summary: (broker, seconds) => `A delayed message on broker ${broker} is ${span(seconds)} overdue`
+    },
+    GroupLagRising: {
+      severity: 'warning',
+      resource: 'group',
+      reporter: 'leader',
+      condition: `The lag of ${config.alertsLagWithoutMembers ? 'a' : 'an active'} consumer group keeps rising, ` +
+        `and exceeds ${span(lagAge)}`,
+      remedy: 'The consumers are stuck or too slow. Check their logs, or add consumers and partitions.',
+      forMs: config.alertsLagForMs,
+      promql: `${ofGroup('lag_sum')} > ${ofGroup(`lag_sum offset ${lagStep}`)} ` +
+        `and ${ofGroup('lag_seconds')} > ${lagAge}` +
+        (config.alertsLagWithoutMembers
+          ? ''
+          : ` and (${ofGroup('members')} > 0 or ${ofGroup('committed_rate')} > 0)`),
+      check: sample =>
+        select(
+          sample,
+          'group.lag',
+          group => sample.get('lagGrowth.group', group),
+          group =>
+            sample.get('group.lagSeconds', group) > lagAge &&
+            (config.alertsLagWithoutMembers || sample.get('group.members', group) > 0 ||
+              sample.get('group.messagesOut', group) > 0)
+        ),
+      summary: (group, lag) => `Group ${group} is ${counted(lag, 'message')} behind, and its lag keeps rising`
+    },
+    JobsWaiting: {
+      severity: 'warning',
+      resource: 'tube',
+      reporter: 'leader',
+      condition: `A ready job has waited more than ${span(jobWait)} in a tube that is not paused`,
+      remedy: 'The workers are gone or too slow. Start more of them.',
+      forMs: 0,
+      promql: `max by (job, tube) (ringmq_tube_oldest_ready_seconds > ${jobWait} and ringmq_tube_paused == 0)`,
+      check: above('tube.oldestReady', jobWait, (sample, tube) => sample.get('isPaused.tube', tube) === 0),
+      summary: (tube, seconds) => `A job in tube ${tube} has waited ${span(seconds)} for a worker`
+    },
+    DeadLetters: {
+      severity: 'warning',
+      resource: 'topic',
+      reporter: 'each',
+      condition: `A consumer has given up on a message within ${span(config.alertsDeadLettersMs / 1000)}`,
+      remedy: 'Read the errors with "ringmq dlq list", fix their cause, then redrive or drop the messages.',
+      forMs: 0,
+      windowMs: config.alertsDeadLettersMs,
+      promql: `increase(ringmq_dead_letters_total[${exactDuration(config.alertsDeadLettersMs)}]) > 0`,
+      check: above('deadLetters.topic', 0),
+      summary: topic => `New dead letters in ${topic}`
+    },
+    JobsBuried: {
+      severity: 'warning',
+      resource: 'tube',
+      reporter: 'leader',
+      condition: 'A tube has buried jobs',
+      remedy: 'Inspect the jobs, then kick or delete them.',
+      forMs,
+      promql: 'max by (job, tube) (ringmq_tube_buried) > 0',
+      check: above('tube.buried', 0),
+      summary: (tube, count) => `Tube ${tube} has ${counted(count, 'buried job')}`
+    },
+    HalfMessagesInDoubt: {
+      ...own,
+      severity: 'warning',
+      condition: 'No producer has decided a half message',
+      remedy: 'Find the messages with "ringmq half list", then commit them or roll them back.',
+      promql: 'ringmq_half_messages_in_doubt > 0',
+      check: above('inDoubt', 0),
+      summary: (broker, count) => `Broker ${broker} has ${counted(count, 'half message')} in doubt`
+    },
+    HangingTransactions: {
+      ...own,
+      severity: 'critical',
+      condition: 'A transaction is open for longer than the maximum timeout',
+      remedy: 'It blocks read-committed consumers. Check that all partitions of __transactions have a leader.',
+      promql: 'ringmq_transactions_hanging > 0',
+      check: above('hanging', 0),
+      summary: (broker, count) => `Broker ${broker} has ${counted(count, 'hanging transaction')}`
+    },
+    CertificateExpires: {
+      ...own,
+      severity: 'warning',
+      condition: `A certificate or revocation list expires within ${span(certificate)}`,
+      remedy: '"ringmq security status" names the file. Renew it; the broker needs no restart.',
+      promql: `(ringmq_certificate_expiry_seconds > 0) - time() < ${certificate}`,
+      check: sample => select(sample, 'certificateLeft', () => certificate - sample.get('certificateLeft')),
+      summary: (broker, seconds) =>
+        `A certificate of broker ${broker} ${seconds > 0 ? `expires in ${span(seconds)}` : 'has expired'}`
+    },
+    SecurityReloadFailed: {
+      ...own,
+      severity: 'warning',
+      condition: 'A changed file in security.dir is invalid',
+      remedy: '"ringmq security status" names the file. Repair it, because it would prevent the next start.',
+      promql: 'ringmq_security_files_invalid > 0',
+      check: above('invalidFiles', 0),
+      summary: broker => `Broker ${broker} cannot load a changed security file`
+    },
+    FailedLogins: {
+      ...own,
+      severity: 'warning',
+      condition: `More than ${alertsFailedLogins} logins fail per minute`,
+      remedy: 'The audit log names the users and addresses. A client has an old password, or is guessing.',
+      promql: `60 * rate(ringmq_logins_total{outcome="rejected"}[1m]) > ${alertsFailedLogins}`,
+      check: above('failedLogins', alertsFailedLogins),
+      summary: (broker, count) => `${counted(count, 'login')} per minute fail on broker ${broker}`
+    }
+  }
+}
+
+/** Returns a check for the keys whose value exceeds `limit`, and which meet the further condition. */
+function above (signal: Signal, limit: number, also?: (sample: Sample, key: string) => boolean): Rule['check'] {
+  return sample => select(sample, signal, key => sample.get(signal, key) - limit, key => also?.(sample, key) ?? true)
+}
+
+/** Returns the values of the keys whose excess is positive. A key whose excess is unknown gets NaN. */
+function select (
+  sample: Sample,
+  signal: Signal,
+  excessOf: (key: string) => number,
+  also: (key: string) => boolean = () => true
+): Values | undefined {
+  const values = sample.signals.get(signal)
+  if (values === undefined) return undefined
+  const selected = new Map<string, number>()
+  for (const [key, value] of values) {
+    const excess = excessOf(key)
+    if (Number.isNaN(excess)) selected.set(key, NaN)
+    else if (excess > 0 && also(key)) selected.set(key, value)
+  }
+  return selected
+}
+
+function counted (exact: number, noun: string): string {
+  const count = Math.round(exact)
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Formats seconds in the largest unit of which there are at least two. */
+function span (seconds: number): string {
+  const [unit, size] =
+    ([['days', 86_400], ['h', 3600], ['min', 60]] as const).find(([, size]) => seconds >= 2 * size) ??
+      ['s', 1]
+  return `${Number((seconds / size).toFixed(seconds < 10 ? 2 : 0))} ${unit}`
+}
