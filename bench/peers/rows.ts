@@ -2,7 +2,7 @@
 import { figure, median, type Measurement, type Result, type Settings, total } from '../harness.ts'
 import { Client } from '../loads/client.ts'
 import { type AppendOptions, runLoad } from '../raw-loader.ts'
-import type { Subject } from '../subjects.ts'
+import type { Flush, Subject } from '../subjects.ts'
 import { type ClientLoad, franzFetch, franzProduce, javaFetch, javaProduce } from './clients.ts'
 import { type Contestant, ourNames, type ServerName, topicSettings } from './contestants.ts'
 
@@ -23,6 +23,7 @@ export const metrics = {
   throughput: metric('MB/s', result => result.bytesPerSecond / 1e6),
   requests: metric('requests/s', result => result.messagesPerSecond),
   cpuPerMessage: metric('CPU µs per request', result => total(result.cpuPerMillion)),
+  perCore: metric('messages per CPU-s', result => 1e6 / (total(result.cpuPerMillion) ?? NaN)),
   cpuPerMillion: metric('CPU-s per million', result => total(result.cpuPerMillion)),
   cpuPerGB: {
     name: 'CPU-s per GB: total (user + system)',
@@ -62,8 +63,7 @@ export interface Case {
 
 type Runner = (load: ClientLoad) => Promise<Measurement>
 
-const servers = (names: readonly ServerName[], flush: 'os' | 'always'): Contestant[] =>
-  names.map(name => ({ name, flush }))
+const servers = (names: readonly ServerName[], flush: Flush): Contestant[] => names.map(name => ({ name, flush }))
 
 /** RingMQ with two threads, as the long rows measure it. */
 const usualOurs = ['ringmq', 'ringmq-addresses'] as const
@@ -109,6 +109,7 @@ function produceCase (
 ): Case {
   return {
     row,
+    name: `${partitions}p`,
     title: `${title}, ${partitions} partition${partitions === 1 ? '' : 's'}`,
     settings: { partitions, valueBytes, messages },
     contestants,
@@ -147,6 +148,7 @@ function fetchCase (
 ): Case {
   return {
     row,
+    name: `${partitions}p`,
     title: `${title}, ${partitions} partition${partitions === 1 ? '' : 's'}`,
     settings: { partitions, valueBytes: 1024, messages },
     contestants,
@@ -222,7 +224,7 @@ function rawProduceCase (requests: number): Case {
 
 function oneRecordCase (
   row: string,
-  flush: 'os' | 'always',
+  flush: Flush,
   connections: number,
   inFlight: number,
   requests: number
@@ -255,13 +257,39 @@ function oneRecordCase (
   }
 }
 
-/** Each connection commits for a group of its own, without members. */
-function commitCase (connections: number, requests: number): Case {
+/** Each connection writes to one partition, so 64 partitions share a sync only through a journal. */
+function partitionsCase (partitions: number, requests: number): Case {
+  const load = { partitions, connections: 64, inFlight: 1, valueBytes: 1024 }
   return {
-    row: 'offset-commit',
+    row: 'partitions-synced',
+    title: `one-record produce, 64 connections, ${partitions} partition${partitions === 1 ? '' : 's'}, synced`,
+    settings: { ...load, requests },
+    contestants: servers(['ringmq'], 'always'),
+    metrics: [metrics.perCore, metrics.requests, metrics.p99],
+    runsOfOurs: 1,
+    bytes: requests * 1200,
+    warmUpShare: 2,
+    run: async (subject, _contestant, topic, share) =>
+      await runLoad({
+        load: 'produce',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        ...load,
+        warmupRequests: Math.ceil(requests * share / 2),
+        requests: Math.ceil(requests * share)
+      })
+  }
+}
+
+/** Each connection commits for a group of its own, without members. */
+function commitCase (flush: Flush, connections: number, requests: number): Case {
+  return {
+    row: flush === 'os' ? 'offset-commit' : 'offset-commit-synced',
+    name: `${connections}x1`,
     title: `offset commit of one partition, ${connections} connections`,
     settings: { connections, requests },
-    contestants: [...servers(['kafka', 'ringmq'], 'os'), ...servers(['kafka', 'ringmq'], 'always')],
+    contestants: servers(['kafka', 'ringmq'], flush),
     metrics: [metrics.cpuPerMessage, metrics.requests, metrics.p50, metrics.p99],
     runsOfOurs: connections <= 8 ? 2 : 1,
     bytes: requests * 200,
@@ -288,15 +316,16 @@ const coordinatorSettings = ({ name, flush }: Contestant): Readonly<Record<strin
   name === 'kafka' ? { 'flush.messages': flush === 'always' ? '1' : '9223372036854775807' } : {}
 
 /** 100 messages of 1 KiB in each transaction, on all partitions. */
-function transactionCase (partitions: number, connections: number, transactions: number): Case {
+function transactionCase (flush: Flush, partitions: number, connections: number, transactions: number): Case {
   const recordsPerTransaction = Math.ceil(100 / partitions)
   return {
-    row: 'transactions',
+    row: flush === 'os' ? 'transactions' : 'transactions-synced',
+    name: `${partitions}p-${connections}x1`,
     title: `transactions of ${recordsPerTransaction * partitions} messages of 1 KiB, ${
       partitions === 1 ? '1 partition' : `${partitions} partitions`
     }, ${connections === 1 ? '1 producer' : `${connections} producers`}`,
     settings: { partitions, connections, transactions },
-    contestants: [...servers(['kafka', 'ringmq'], 'os'), ...servers(['kafka', 'ringmq'], 'always')],
+    contestants: servers(['kafka', 'ringmq'], flush),
     metrics: [metrics.cpuPerMessage, metrics.p50, metrics.p99],
     runsOfOurs: 1,
     bytes: transactions * 102_400,
@@ -457,9 +486,13 @@ export function allCases (smoke: boolean): Case[] {
     cases.push(oneRecordCase('one-record-synced', 'always', connections, inFlight, size(synced)))
   }
   cases.push(rawProduceCase(size(66_000)))
-  cases.push(commitCase(8, size(150_000)), commitCase(64, size(250_000)))
-  for (const partitions of [1, 8]) {
-    cases.push(transactionCase(partitions, 1, size(10_000)), transactionCase(partitions, 8, size(20_000)))
+  cases.push(partitionsCase(1, size(100_000)), partitionsCase(64, size(100_000)))
+  for (const flush of ['os', 'always'] as const) {
+    cases.push(commitCase(flush, 8, size(150_000)), commitCase(flush, 64, size(250_000)))
+    for (const partitions of [1, 8]) {
+      cases.push(transactionCase(flush, partitions, 1, size(10_000)))
+      cases.push(transactionCase(flush, partitions, 8, size(20_000)))
+    }
   }
   cases.push(transactionLatencyCase(size(300)))
   cases.push(latencyCase(size(15_000)))
@@ -472,8 +505,11 @@ export function allCases (smoke: boolean): Case[] {
     'fetch-raw',
     'one-record',
     'one-record-synced',
+    'partitions-synced',
     'offset-commit',
+    'offset-commit-synced',
     'transactions',
+    'transactions-synced',
     'transaction-latency',
     'latency',
     'produce-franz',
