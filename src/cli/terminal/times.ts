@@ -1,11 +1,8 @@
 /** Parses the dates and durations in flags, and formats durations for output. */
+import { parseIsoMoment } from '../../base/text/moment.ts'
 import { durationWarning, parseDuration } from '../../base/text/units.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from './output.ts'
-
-/** Matches an ISO 8601 date, time and zone. It also allows the spaces that databases and `date` put between them. */
-const momentPattern =
-  /^(\d{4}-\d\d-\d\d)(?:(?:T|\s+)(\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)\s*(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?)?)?$/i
 
 /**
  * Parses a time into milliseconds since 1970. A time without a zone is UTC, as in Kafka's tools.
@@ -13,16 +10,7 @@ const momentPattern =
  * @throws CliError
  */
 export function parseMoment (flag: string, text: string, allowed = 'a time such as 2026-12-31T18:00:00Z'): number {
-  const [, day, time = '00:00', zoneHours = '+00', zoneMinutes = '00'] = momentPattern.exec(text.trim()) ?? []
-  const iso = `${day}T${time.replace(/^\d:/, '0$&')}${zoneHours}:${zoneMinutes}`
-  const ms = day !== undefined && isDay(day) ? Date.parse(iso) : NaN
-  return Number.isNaN(ms) ? reject(flag, text, allowed) : ms
-}
-
-/** Whether the date exists. `Date.parse` alone would read 30 February as 2 March. */
-function isDay (day: string): boolean {
-  const ms = Date.parse(day)
-  return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(day)
+  return parseIsoMoment(text) ?? reject(flag, text, allowed)
 }
 
 /**

@@ -259,8 +259,9 @@ function reject (
   for (const { name, partitions } of topics) {
     for (const { index, errorCode } of partitions) {
       if (errorCode !== ErrorCode.NONE) {
-        const { message } = brokerError(errorCode, null, { group: ['Read', group], topic: ['Read', name] })
-        throw new BrokerError(errorCode, `${name}/${index}: ${message}`)
+        const error = brokerError(errorCode, null, { group: ['Read', group], topic: ['Read', name] })
+        error.message = `${name}/${index}: ${error.message}`
+        throw error
       }
     }
   }

@@ -1,3 +1,4 @@
+import { clusterResource, tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName, isRetriable } from '../../base/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
@@ -7,6 +8,8 @@ const outages = new Set(['NOT_LEADER_OR_FOLLOWER', 'LEADER_NOT_AVAILABLE', 'COOR
 /** An error that a broker returned. Its code is Kafka's name for the error, or the number if the name is unknown. */
 export class BrokerError extends RingMQError {
   override name = 'BrokerError'
+  /** Set for a denial whose request named the rights that it needs. @internal */
+  declare readonly missingRight?: MissingRight
 
   /** @param detail  the broker's error message, if any */
   constructor (errorCode: number, detail: string | null = null, canRetry: boolean = isRetriable(errorCode)) {
@@ -29,19 +32,31 @@ export interface Needs {
   readonly user?: string | undefined
 }
 
-/** Returns a text such as `Write on topic "orders"`, or undefined unless the code denies one of these rights. */
-function deniedRight (errorCode: number, { topic, tube, group, transactionalId, cluster }: Needs): string | undefined {
-  const text = (type: string, right: Right | undefined): string | undefined =>
-    right === undefined ? undefined : `${right[0]} on ${type} ${shown(right[1])}`
+/** A right as an ACL names it. */
+export interface MissingRight {
+  readonly operation: string
+  readonly resourceType: string
+  readonly resourceName: string
+}
+
+/** Returns the right that the code denies, with a text such as `topic "orders"`, or undefined if it is none of these. */
+function deniedRight (errorCode: number, needs: Needs): [right: MissingRight, resource: string] | undefined {
+  const named = (resourceType: string, word: string, right: Right | undefined, prefix = '') =>
+    right && [
+      { operation: right[0], resourceType, resourceName: prefix + right[1] },
+      `${word} ${shown(right[1])}`
+    ] satisfies [MissingRight, string]
+  const { topic, tube, group, transactionalId, cluster } = needs
   switch (errorCode) {
     case ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-      return text('topic', topic) ?? text('tube', tube)
+      return named('Topic', 'topic', topic) ?? named('Topic', 'tube', tube, tubeResource(''))
     case ErrorCode.GROUP_AUTHORIZATION_FAILED:
-      return text('group', group)
+      return named('Group', 'group', group)
     case ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-      return text('transactional id', transactionalId)
+      return named('TransactionalId', 'transactional id', transactionalId)
     case ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
-      return cluster === undefined ? undefined : `${cluster} on the cluster`
+      if (cluster === undefined) return undefined
+      return [{ operation: cluster, resourceType: 'Cluster', resourceName: clusterResource }, 'the cluster']
     default:
       return undefined
   }
@@ -49,10 +64,12 @@ function deniedRight (errorCode: number, { topic, tube, group, transactionalId, 
 
 /** Creates the error for a response. If the request was denied, the message names the missing right. */
 export function brokerError (errorCode: number, detail: string | null, needs: Needs): BrokerError {
-  const right = deniedRight(errorCode, needs)
-  if (right === undefined) return new BrokerError(errorCode, detail)
+  const [missingRight, resource] = deniedRight(errorCode, needs) ?? []
+  if (missingRight === undefined) return new BrokerError(errorCode, detail)
   const user = needs.user === undefined ? '' : ` for its user ${shown(needs.user)}`
-  return new BrokerError(errorCode, `access denied: the client needs ${right}${user}; see \`ringmq acl grant --help\``)
+  const right = `${missingRight.operation} on ${resource}${user}`
+  const error = new BrokerError(errorCode, `access denied: the client needs ${right}; see \`ringmq acl grant --help\``)
+  return Object.assign(error, { missingRight })
 }
 
 /** Whether a broker denied a request because of its ACLs. */

@@ -1,0 +1,54 @@
+/** Serves the routes of /api/v1, and their OpenAPI document. */
+import { Hono } from 'hono'
+import { unlessAborted } from '../../client/arguments.ts'
+import { shown } from '../../client/errors/error.ts'
+import type { Door, DoorEnv } from '../door.ts'
+import { readInput } from './input.ts'
+import { notFound, ProblemError, problemOf, problemResponse, Refusal } from './problem.ts'
+import { basePath, type Route } from './route.ts'
+import { sections } from './sections.ts'
+
+export const api = new Hono<DoorEnv>()
+
+const routes = Object.values(sections).flat()
+const documentPath = `${basePath}/openapi.json`
+
+for (const route of routes) {
+  const { method, path } = route.endpoint
+  api.on(method, basePath + path, async ({ env, req }) => await respond(route, env.door, req.raw))
+}
+
+for (const [path, same] of Map.groupBy(routes, ({ endpoint }) => endpoint.path)) {
+  const allow = same.map(({ endpoint }) => endpoint.method).join(', ')
+  api.all(basePath + path, ({ req }) => {
+    const refusal = new Refusal(405, 'INVALID_ARGUMENT', `this path takes ${allow}, not ${req.method}`)
+    return problemResponse(problemOf(refusal), { allow })
+  })
+}
+
+let document: object | undefined
+api.get(documentPath, async () => json(document ??= (await import('./openapi.ts')).openApiDocument(sections)))
+
+api.all(
+  `${basePath}/*`,
+  ({ req }) => problemResponse(problemOf(notFound(`there is no route ${shown(req.path)}; see ${documentPath}`)))
+)
+
+async function respond ({ endpoint, handle }: Route, door: Door, request: Request): Promise<Response> {
+  try {
+    const input = await readInput(endpoint, request)
+    const result = await unlessAborted(door.signal, async () => await handle(door, input as never, request))
+    if (result instanceof Response) return result
+    return endpoint.response === undefined ? new Response(null, { status: 204 }) : json(result)
+  } catch (error) {
+    if (error instanceof ProblemError) return problemResponse(error.problem)
+    const ended = new Refusal(503, 'CLOSED', 'the request was cancelled; a change may have taken effect')
+    return problemResponse(problemOf(door.signal.aborted ? ended : error, endpoint.right))
+  }
+}
+
+/** The line break keeps a shell's prompt apart from the output of curl. */
+const json = (value: unknown): Response =>
+  new Response(`${JSON.stringify(value)}\n`, {
+    headers: { 'content-type': 'application/json', 'cache-control': 'no-store' }
+  })

@@ -1,0 +1,114 @@
+/** Reads and validates the path, query and body of a request. */
+import * as v from 'valibot'
+import { suggestion } from '../../base/text/nearest.ts'
+import { shown } from '../../client/errors/error.ts'
+import { parseExactly } from './exact-json.ts'
+import { invalid, Refusal } from './problem.ts'
+import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
+
+/** @throws Refusal */
+export async function readInput (endpoint: Endpoint, request: Request): Promise<object> {
+  const { pathname, search } = new URL(request.url)
+  const { params = {}, query = {}, body } = endpoint
+  const input = {
+    params: fromTexts('path', params, pathTexts(endpoint.path, pathname)),
+    query: fromTexts('query', query, queryTexts(search))
+  }
+  if (body === undefined) return input
+  const bytes = new Uint8Array(await request.arrayBuffer())
+  if (body === 'bytes') return { ...input, body: bytes }
+  return { ...input, body: validated('body', body, jsonOf(bytes, request.headers.get('content-type'))) }
+}
+
+type Texts = ReadonlyArray<readonly [name: string, text: string]>
+
+/** Hono's own parameters are not used, because it passes on a segment that it cannot decode as it is. */
+function pathTexts (pattern: string, pathname: string): Texts {
+  const parts = pattern.split('/')
+  const segments = pathname.split('/').slice(-parts.length)
+  return parts.flatMap((part, at) => part.startsWith(':') ? [[part.slice(1), decoded(segments[at]!, nameOf)]] : [])
+}
+
+function queryTexts (search: string): Texts {
+  // URLSearchParams would silently replace bytes that are not UTF-8, and so change a key.
+  for (const escapes of search.match(/(%[0-9a-f]{2})+/gi) ?? []) decoded(escapes, decodeURIComponent)
+  return [...new URLSearchParams(search)]
+}
+
+function decoded (text: string, decode: (text: string) => string): string {
+  try {
+    return decode(text)
+  } catch {
+    throw invalid(`${shown(text)} in the URL is not percent-encoded UTF-8; write % as %25, and send bytes as base64`)
+  }
+}
+
+function fromTexts (place: string, fields: Fields, texts: Texts): unknown {
+  const values: Record<string, unknown> = {}
+  for (const [name, given] of Map.groupBy(texts, ([name]) => name)) {
+    if (!Object.hasOwn(fields, name)) {
+      throw invalid(`there is no parameter ${shown(name)}${suggestion(name, Object.keys(fields))}`)
+    }
+    const schema = unwrapped(fields[name]!)
+    if (schema.item === undefined && given.length > 1) throw invalid(`${place}.${name} is given more than once`)
+    const all = given.map(([, text]) => converted(schema.item ?? schema, text))
+    values[name] = schema.item === undefined ? all[0] : all
+  }
+  return validated(place, v.object(fields), values)
+}
+
+interface Typed {
+  readonly type: string
+  readonly wrapped?: Typed
+  readonly item?: Typed
+}
+
+const unwrapped = (schema: Typed): Typed => schema.wrapped === undefined ? schema : unwrapped(schema.wrapped)
+
+/** Text that does not convert stays text, and validation then rejects it. */
+function converted ({ type }: Typed, text: string): unknown {
+  if (type === 'number' && /^-?\d+(\.\d+)?$/.test(text)) return Number(text)
+  if (type === 'boolean' && /^(true|false|)$/.test(text)) return text !== 'false'
+  return text
+}
+
+function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
+  const text = textOf(bytes, contentType)
+  try {
+    return text.trim() === '' ? {} : parseExactly(text)
+  } catch (error) {
+    // The parser's message can quote the body, which may hold a password.
+    const place = /at position \d+/.exec(String(error))?.[0]
+    throw invalid(`the body is not JSON${place === undefined ? '' : `: there is an error ${place}`}`)
+  }
+}
+
+/** A byte order mark, as Windows tools write it, overrides the charset. The decoder removes the mark. */
+function textOf (bytes: Uint8Array, contentType: string | null): string {
+  const marks: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }
+  const charset = marks[Buffer.from(bytes.subarray(0, 2)).toString('hex')] ??
+    /;\s*charset="?([^";\s]+)/i.exec(contentType ?? '')?.[1] ?? 'utf-8'
+  try {
+    return new TextDecoder(charset, { fatal: true }).decode(bytes)
+  } catch (error) {
+    throw error instanceof RangeError
+      ? new Refusal(415, 'INVALID_ARGUMENT', `the charset ${shown(charset)} is unknown; send UTF-8`)
+      : invalid(`the body is not valid ${charset}; send other bytes as {"base64": "…"}`)
+  }
+}
+
+function validated (place: string, schema: v.GenericSchema, value: unknown): unknown {
+  // Valibot takes a list for an object without fields.
+  if (Array.isArray(value) && schema.type !== 'array') throw invalid(`${place}: expected an object, not a list`)
+  const { success, output, issues } = v.safeParse(schema, value, { abortEarly: true, message: issueText })
+  if (success) return output
+  throw invalid(`${[place, ...issues[0].path?.map(({ key }) => key) ?? []].join('.')}: ${issues[0].message}`)
+}
+
+/** Unlike valibot's own texts, these never quote a value, which may be a password or megabytes long. */
+function issueText ({ kind, type, expected, received }: v.BaseIssue<unknown>): string {
+  if (expected === 'never') return 'there is no such field'
+  if (received === 'undefined') return 'it is missing'
+  if (type === 'integer') return 'expected a whole number'
+  return kind === 'validation' && type.endsWith('_length') ? `expected a length ${expected}` : `expected ${expected}`
+}

@@ -1,0 +1,97 @@
+/** Turns errors into the problems of RFC 9457. */
+import { BrokerError, isDenial, type MissingRight } from '../../client/errors/broker-error.ts'
+import { ConnectionError } from '../../client/errors/connection-error.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import type { Problem } from './schemas/common.ts'
+
+const titles = {
+  400: 'Bad Request',
+  401: 'Unauthorized',
+  403: 'Forbidden',
+  404: 'Not Found',
+  405: 'Method Not Allowed',
+  409: 'Conflict',
+  413: 'Content Too Large',
+  415: 'Unsupported Media Type',
+  429: 'Too Many Requests',
+  500: 'Internal Server Error',
+  503: 'Service Unavailable'
+} as const
+
+type Status = keyof typeof titles
+
+/** A request that a route itself refuses. */
+export class Refusal extends RingMQError {
+  override name = 'Refusal'
+  readonly status: Status
+
+  constructor (status: Status, code: string, detail: string) {
+    super(code, detail)
+    this.status = status
+  }
+}
+
+export const invalid = (detail: string): Refusal => new Refusal(400, 'INVALID_ARGUMENT', detail)
+export const notFound = (detail: string, code = 'NOT_FOUND'): Refusal => new Refusal(404, code, detail)
+export const conflict = (code: string, detail: string): Refusal => new Refusal(409, code, detail)
+
+/** The first pattern that matches the code of an error gives its status. */
+const statuses: ReadonlyArray<readonly [codes: RegExp, status: Status]> = [
+  [/_AUTHORIZATION_FAILED$/, 403],
+  [/^UNKNOWN_TOPIC_|_NOT_FOUND$|^BROKER_ID_NOT_REGISTERED$/, 404],
+  [/_TOO_LARGE$/, 413],
+  [/^(THROTTLING_QUOTA_EXCEEDED|TOO_MANY_WAITING)$/, 429],
+  [/^(INVALID_|UNACCEPTABLE_|UNSUPPORTED_SASL_|OFFSET_OUT_OF_RANGE$)/, 400],
+  [/^(PREFERRED_LEADER_NOT_AVAILABLE|REBALANCE_IN_PROGRESS)$/, 409],
+  [/^(OUTCOME_UNKNOWN|CLOSED|TIMEOUT)$/, 503],
+  [/^UNKNOWN_SERVER_ERROR$/, 500]
+]
+
+function statusOf (error: RingMQError): Status {
+  if (error instanceof Refusal) return error.status
+  if (error instanceof ConnectionError) return 503
+  // Whatever else a broker rejects for good conflicts with the state of the cluster, such as a topic that exists.
+  return statuses.find(([codes]) => codes.test(error.code))?.[1] ?? (error.canRetry ? 503 : 409)
+}
+
+const missingRightOf = (error: unknown): MissingRight | undefined =>
+  (error instanceof BrokerError ? error.missingRight : undefined) ??
+    (error instanceof Error ? missingRightOf(error.cause) : undefined)
+
+/** @param right  the rights of the route, for a denial that does not name the missing one */
+export function problemOf (error: unknown, right?: string): Problem {
+  if (!(error instanceof RingMQError)) {
+    return { type: 'about:blank', title: titles[500], status: 500, detail: `the console failed: ${String(error)}` }
+  }
+  const { code, message, canRetry } = error
+  const status = statusOf(error)
+  const missingRight = missingRightOf(error)
+  const hint = isDenial(error) && missingRight === undefined && right !== undefined
+    ? `; the request needs ${right}`
+    : ''
+  return {
+    type: 'about:blank',
+    title: titles[status],
+    status,
+    detail: message + hint,
+    code,
+    canRetry: canRetry && status >= 429,
+    missingRight
+  }
+}
+
+export const problemResponse = (problem: Problem, headers: Readonly<Record<string, string>> = {}): Response =>
+  new Response(`${JSON.stringify(problem)}\n`, {
+    status: problem.status,
+    headers: { 'content-type': 'application/problem+json', ...headers }
+  })
+
+/** A failure that adds fields to its problem. */
+export class ProblemError extends Error {
+  readonly problem: Problem
+
+  constructor (problem: Problem) {
+    super(problem.detail)
+    this.problem = problem
+  }
+}

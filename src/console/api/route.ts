@@ -1,0 +1,23 @@
+/** Joins the declaration of an endpoint to its handler. */
+import type { GenericSchema } from 'valibot'
+import type { Door } from '../door.ts'
+import type { Endpoint, InputOf, Shape } from './schemas/endpoint.ts'
+
+type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E['response']>
+  : E['response'] extends readonly string[] ? Response
+  : void
+
+export type Handler<E extends Endpoint> = (door: Door, input: InputOf<E>, request: Request) => Promise<Output<E>>
+
+export interface Route {
+  readonly endpoint: Endpoint
+  readonly handle: (door: Door, input: never, request: Request) => Promise<unknown>
+}
+
+/** A handler fails by throwing a `Refusal`, or any error of the SDK. */
+export const route = <E extends Endpoint>(endpoint: E, handle: Handler<NoInfer<E>>): Route => ({ endpoint, handle })
+
+/** Routes by the title under which the OpenAPI document and the reference list them. */
+export type Sections = Readonly<Record<string, readonly Route[]>>
+
+export const basePath = '/api/v1'

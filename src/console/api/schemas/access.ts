@@ -1,0 +1,151 @@
+/** The endpoints for users, ACLs and quotas. */
+import * as v from 'valibot'
+import { doc, dryRun, flag, page, paging, search, text, whole } from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+
+const ofUser = { name: text(1) }
+const mechanism = v.picklist(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
+
+export const user = v.object({
+  name: v.string(),
+  credentials: v.array(v.object({ mechanism, iterations: v.number() }))
+})
+export type User = Shape<typeof user>
+
+export const listUsers = endpoint({
+  method: 'GET',
+  path: '/users',
+  summary: 'List the users that have a password, except the first administrator',
+  right: 'Describe on the cluster',
+  query: { search, ...paging() },
+  response: page(user, { total: v.number() })
+})
+
+export const setUser = endpoint({
+  method: 'PUT',
+  path: '/users/:name',
+  summary: 'Create a user, or replace its password',
+  right: 'Alter on the cluster',
+  params: ofUser,
+  body: v.strictObject({
+    password: text(1),
+    mechanisms: v.optional(v.pipe(v.array(mechanism), v.minLength(1), v.maxLength(2))),
+    iterations: v.optional(whole(4096, 16_384)),
+    disconnect: flag("Closes the user's open connections.")
+  })
+})
+
+export const deleteUser = endpoint({
+  method: 'DELETE',
+  path: '/users/:name',
+  summary: 'Delete a user; its ACLs and quotas stay',
+  right: 'Alter on the cluster',
+  params: ofUser
+})
+
+const principal = doc(text(1), 'Such as `User:alice`; `User:*` means all users.')
+const operation = v.picklist([
+  'All',
+  'Read',
+  'Write',
+  'Create',
+  'Delete',
+  'Alter',
+  'Describe',
+  'ClusterAction',
+  'DescribeConfigs',
+  'AlterConfigs',
+  'IdempotentWrite',
+  'CreateTokens',
+  'DescribeTokens',
+  'TwoPhaseCommit'
+])
+const resourceType = v.picklist(['Topic', 'Group', 'Cluster', 'TransactionalId', 'DelegationToken', 'User'])
+const resourceName = doc(text(1), '`*` means all. The cluster is `kafka-cluster`, and a tube the topic `:tube:NAME`.')
+const patternType = v.picklist(['literal', 'prefixed'])
+const permission = v.picklist(['allow', 'deny'])
+const host = text(1)
+
+export const acl = v.object({ principal, operation, resourceType, resourceName, patternType, permission, host })
+export type Acl = Shape<typeof acl>
+
+const aclFilter = v.partial(v.object({
+  ...acl.entries,
+  patternType: doc(v.picklist(['literal', 'prefixed', 'match']), '`match` selects all that apply to `resourceName`.')
+})).entries
+
+export const listAcls = endpoint({
+  method: 'GET',
+  path: '/acls',
+  summary: 'List ACLs',
+  right: 'Describe on the cluster',
+  query: { ...aclFilter, ...paging() },
+  response: page(acl, { total: v.number() })
+})
+
+export const createAcls = endpoint({
+  method: 'POST',
+  path: '/acls',
+  summary: 'Add ACLs',
+  right: 'Alter on the cluster',
+  body: v.strictObject({
+    acls: v.array(v.strictObject({
+      ...acl.entries,
+      patternType: v.optional(patternType, 'literal'),
+      permission: v.optional(permission, 'allow'),
+      host: v.optional(host, '*')
+    }))
+  })
+})
+
+export const deleteAcls = endpoint({
+  method: 'DELETE',
+  path: '/acls',
+  summary: 'Delete the ACLs that a filter selects, or preview that',
+  right: 'Alter on the cluster',
+  query: { ...aclFilter, dryRun },
+  response: v.object({ executed: v.boolean(), acls: v.array(acl) })
+})
+
+export const explainAccess = endpoint({
+  method: 'GET',
+  path: '/acls/explain',
+  summary: 'Explain why an operation is allowed or refused',
+  right: 'none about oneself; Describe on the cluster about others',
+  query: { operation, resourceType, resourceName, principal: v.optional(principal), host: v.optional(host) },
+  response: v.object({
+    principal: v.string(),
+    host: v.string(),
+    isAllowed: v.boolean(),
+    isSuperUser: v.boolean(),
+    isEnforced: doc(v.boolean(), 'False in the mode `migrate`, which only logs denials.'),
+    acls: doc(v.array(acl), 'The ACL that decides. The list is empty if none matches.'),
+    detail: v.string()
+  })
+})
+
+const entityName = v.optional(doc(v.nullable(text(1)), 'Null means the default for all without a quota of their own.'))
+const entity = v.strictObject({ user: entityName, clientId: entityName, ip: entityName })
+
+export const quota = v.object({ entity, values: v.record(v.string(), v.number()) })
+export type Quota = Shape<typeof quota>
+
+export const listQuotas = endpoint({
+  method: 'GET',
+  path: '/quotas',
+  summary: 'List quotas',
+  right: 'DescribeConfigs on the cluster',
+  query: paging(),
+  response: page(quota, { total: v.number() })
+})
+
+export const setQuotas = endpoint({
+  method: 'PATCH',
+  path: '/quotas',
+  summary: 'Change the quotas of a user, client id or address; null removes one',
+  right: 'AlterConfigs on the cluster',
+  body: v.strictObject({
+    entity,
+    values: doc(v.record(text(), v.nullable(v.number())), 'Such as {"producer_byte_rate": 1000000}.')
+  })
+})

@@ -1,0 +1,147 @@
+/** The endpoints for the cluster, its brokers, and the placement of replicas. */
+import * as v from 'valibot'
+import { doc, dryRun, incomplete, int32, known, page, paging, setting } from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+import { ofPartition } from './topics.ts'
+
+const ofBroker = { id: int32() }
+
+const brokerFields = {
+  id: v.number(),
+  name: v.string(),
+  host: v.string(),
+  port: v.number(),
+  rack: v.nullable(v.string()),
+  state: v.picklist(['up', 'down', 'draining', 'stopping', 'unknown']),
+  isController: v.boolean(),
+  isVoter: v.boolean(),
+  replicas: known,
+  leaders: known,
+  behind: doc(known, 'The number of its replicas that are not in sync.'),
+  version: v.nullable(v.string()),
+  startedMs: known,
+  threads: v.array(v.object({ index: v.number(), connections: v.number(), busy: doc(known, 'From 0 to 1.') })),
+  disk: v.nullable(v.object({ path: v.string(), totalBytes: v.number(), freeBytes: v.number() }))
+}
+export const broker = v.object(brokerFields)
+export type Broker = Shape<typeof broker>
+
+export const move = v.object({
+  topic: v.string(),
+  partition: v.number(),
+  from: v.array(v.number()),
+  to: doc(v.array(v.number()), 'The preferred leader comes first.')
+})
+export type Move = Shape<typeof move>
+
+const plan = v.object({ executed: v.boolean(), moves: v.array(move) })
+
+export const getCluster = endpoint({
+  method: 'GET',
+  path: '/cluster',
+  summary: 'Describe the cluster',
+  right: 'Describe on the cluster',
+  response: v.object({
+    id: v.nullable(v.string()),
+    controller: known,
+    featureLevel: known,
+    brokers: v.number(),
+    brokersUp: v.number(),
+    partitions: known,
+    leaderless: known,
+    underReplicated: known,
+    reassigning: known,
+    incomplete
+  })
+})
+
+export const listBrokers = endpoint({
+  method: 'GET',
+  path: '/brokers',
+  summary: 'List brokers with their threads and disks',
+  right: 'Describe on the cluster',
+  query: paging(),
+  response: page(broker, { total: v.number() })
+})
+
+export const getBroker = endpoint({
+  method: 'GET',
+  path: '/brokers/:id',
+  summary: 'Describe a broker with its settings',
+  right: 'Describe on the cluster; DescribeConfigs for the settings',
+  params: ofBroker,
+  response: v.object({ ...brokerFields, settings: v.array(setting), incomplete })
+})
+
+export const removeBroker = endpoint({
+  method: 'DELETE',
+  path: '/brokers/:id',
+  summary: 'Remove a broker that is drained and stopped',
+  right: 'Alter on the cluster',
+  params: ofBroker
+})
+
+export const drainBroker = endpoint({
+  method: 'POST',
+  path: '/brokers/:id/drain',
+  summary: 'Move all replicas off a broker, or preview that',
+  description: 'The controller moves a few partitions at a time, so its choices can differ from the preview.',
+  right: 'Alter on the cluster',
+  params: ofBroker,
+  body: v.strictObject({ dryRun }),
+  response: plan
+})
+
+export const stopDraining = endpoint({
+  method: 'DELETE',
+  path: '/brokers/:id/drain',
+  summary: 'Let a broker take replicas again',
+  right: 'Alter on the cluster',
+  params: ofBroker
+})
+
+export const fillBroker = endpoint({
+  method: 'POST',
+  path: '/brokers/:id/fill',
+  summary: 'Move a fair share of the replicas to a broker, or preview that',
+  right: 'Alter on the cluster',
+  params: ofBroker,
+  body: v.strictObject({ dryRun }),
+  response: plan
+})
+
+export const listMoves = endpoint({
+  method: 'GET',
+  path: '/moves',
+  summary: 'List the partitions that are moving',
+  right: 'Describe on the cluster',
+  query: paging(),
+  response: page(move, { total: v.number() })
+})
+
+export const movePartition = endpoint({
+  method: 'PUT',
+  path: '/moves/:topic/:partition',
+  summary: 'Move a partition to other brokers, or preview that',
+  right: 'Alter on the cluster',
+  params: ofPartition,
+  body: v.strictObject({ to: v.pipe(v.array(int32()), v.minLength(1), v.maxLength(100)), dryRun }),
+  response: plan
+})
+
+export const cancelMove = endpoint({
+  method: 'DELETE',
+  path: '/moves/:topic/:partition',
+  summary: 'Cancel the move of a partition',
+  right: 'Alter on the cluster',
+  params: ofPartition
+})
+
+export const transferLeader = endpoint({
+  method: 'PUT',
+  path: '/topics/:topic/partitions/:partition/leader',
+  summary: 'Make a replica the preferred leader, and elect it',
+  right: 'Alter on the cluster',
+  params: ofPartition,
+  body: v.strictObject({ broker: int32() })
+})

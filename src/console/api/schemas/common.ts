@@ -1,0 +1,140 @@
+/** The values that many endpoints share. Times in responses are milliseconds since 1970. */
+import * as v from 'valibot'
+import { parseIsoMoment } from '../../../base/text/moment.ts'
+import { parseDuration, timeMsMin } from '../../../base/text/units.ts'
+import type { Fields, Shape } from './endpoint.ts'
+
+export const doc = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
+
+export const whole = (min = 0, max = Number.MAX_SAFE_INTEGER) =>
+  v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+
+export const int32 = (min = 0) => whole(min, 2 ** 31 - 1)
+
+/** Kafka's strings end at 32,767 bytes, and a character of a JavaScript string takes up to three. */
+export const text = (lengthMin = 0) => v.pipe(v.string(), v.minLength(lengthMin), v.maxLength(10_000))
+
+export const boundedBytes = (bytesMax: number) =>
+  v.pipe(
+    v.string(),
+    v.minLength(1),
+    v.maxLength(bytesMax),
+    v.check(value => new TextEncoder().encode(value).length <= bytesMax, `at most ${bytesMax} bytes are allowed`)
+  )
+
+export const topicName = v.pipe(
+  v.string(),
+  v.regex(/^[A-Za-z0-9._-]{1,249}$/, 'the name of a topic has 1 to 249 letters, digits, dots, dashes or underscores')
+)
+
+export const flag = (description: string) => v.optional(doc(v.boolean(), description), false)
+export const dryRun = flag('Returns what would happen, and changes nothing.')
+
+/** A number that is null if it is unknown, for example while a broker is down or without the right to read it. */
+export const known = v.nullable(v.number())
+
+/** Accepts a number or a text, and gives the handler the number that `parse` makes of it. */
+const parsed = (allowed: string, parse: (value: string | number) => number | undefined) =>
+  v.pipe(
+    doc(v.union([v.string(), v.number()]), `${allowed[0]!.toUpperCase()}${allowed.slice(1)}.`),
+    v.transform(value => parse(value) ?? NaN),
+    v.check(value => Number.isSafeInteger(value), `expected ${allowed}`)
+  )
+
+/** A text without a unit is rejected because it is ambiguous, except for 0. */
+export const duration = (limit = '3650d') =>
+  parsed(`a duration such as 500ms, 30m or 1h, or milliseconds as a JSON number; at most ${limit}`, value => {
+    const ms = typeof value === 'number' || /[a-z]\s*$|^0$/i.test(value) ? parseDuration(value) : undefined
+    return ms !== undefined && ms <= parseDuration(limit)! ? ms : undefined
+  })
+
+const momentMsMax = 8.64e15
+
+export const moment = parsed('a time such as 2026-12-31T18:00:00Z, or milliseconds since 1970', value => {
+  // In a query, an unescaped + before the zone arrives as a space.
+  const ms = /^\d+$/.test(String(value))
+    ? Number(value)
+    : parseIsoMoment(String(value).replace(/(T[\d:.]+) (?=\d\d:?\d\d$)/, '$1+'))
+  return ms !== undefined && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
+})
+
+export const base64 = v.pipe(
+  v.string(),
+  v.regex(/^[A-Za-z0-9+/_-]*={0,2}$/, 'expected base64')
+)
+
+/** Bytes in a request. A plain string stands for `{ text }`. */
+export const bytesIn = v.union(
+  [v.string(), v.strictObject({ text: v.string() }), v.strictObject({ base64 }), v.strictObject({ json: v.unknown() })],
+  'expected a string, {"text": "…"}, {"json": …} or {"base64": "…"}'
+)
+export type BytesIn = v.InferOutput<typeof bytesIn>
+
+/** Bytes in a response. Exactly one of `text`, `json` and `base64` is present. */
+export const bytes = v.object({
+  text: v.optional(v.string()),
+  json: v.optional(v.unknown()),
+  base64: v.optional(v.string()),
+  size: doc(v.number(), 'The number of bytes that are stored.'),
+  truncated: v.optional(doc(v.literal(true), 'Present if only the beginning is included.'))
+})
+export type Bytes = Shape<typeof bytes>
+
+/** The query parameters that choose how a response shows bytes. */
+export const showing = {
+  as: v.optional(
+    doc(
+      v.picklist(['text', 'json', 'base64']),
+      'The preferred form of bytes. What is not JSON falls back to text, and what is not UTF-8 to base64.'
+    ),
+    'text'
+  ),
+  truncate: v.optional(doc(whole(1), 'Includes at most this many bytes of each key, value and header.'))
+}
+
+export const gap = v.object({ code: v.string(), detail: v.string() })
+export type Gap = Shape<typeof gap>
+export const incomplete = doc(v.array(gap), 'What is missing from this response, and why. Empty if nothing is.')
+
+export const finding = v.object({
+  code: v.string(),
+  detail: doc(v.string(), 'The cause and the remedy, in words.')
+})
+export type Finding = Shape<typeof finding>
+
+export const paging = (limit = 1000, limitMax = 10_000) => ({
+  limit: v.optional(whole(1, limitMax), limit),
+  cursor: v.optional(doc(v.string(), 'The `cursor` of the previous page.'))
+})
+
+export const search = v.optional(doc(text(), 'Lists only names that contain this text, in any case.'))
+
+export const page = <Item extends v.GenericSchema, More extends Fields>(item: Item, more: More) =>
+  v.object({
+    items: v.array(item),
+    cursor: doc(v.nullable(v.string()), 'Continues the list; null on its last page.'),
+    incomplete,
+    ...more
+  })
+
+export const setting = v.object({
+  name: v.string(),
+  value: v.nullable(v.string()),
+  source: doc(v.string(), 'Where the value comes from: `topic`, `broker`, `default`, or a flag, variable or file.'),
+  default: v.nullable(v.string()),
+  description: v.string()
+})
+export type Setting = Shape<typeof setting>
+
+/** An error as RFC 9457 defines it. */
+export const problem = v.object({
+  type: v.string(),
+  title: v.string(),
+  status: v.number(),
+  detail: v.string(),
+  code: v.optional(doc(v.string(), "Kafka's name for the error, or a code of the SDK.")),
+  canRetry: v.optional(v.boolean()),
+  missingRight: v.optional(v.object({ operation: v.string(), resourceType: v.string(), resourceName: v.string() })),
+  results: v.optional(doc(v.array(v.unknown()), 'For a batch that failed in part, the outcome of each message.'))
+})
+export type Problem = Shape<typeof problem>

@@ -1,0 +1,67 @@
+/**
+ * The declaration of an endpoint of /api/v1. One declaration gives the validation of requests, the types of the handler
+ * and of the page, the OpenAPI document and the reference. The files of this folder use nothing of Node.js, so that the
+ * page can import their types.
+ */
+import type * as v from 'valibot'
+
+export type Fields = v.ObjectEntries
+
+export interface Endpoint {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+  /** The path below /api/v1, such as `/topics/:topic`. */
+  readonly path: string
+  readonly summary: string
+  /** What a caller should know beyond the summary. */
+  readonly description?: string
+  /** The rights that the caller needs, in words. */
+  readonly right: string
+  /** The parameters in the path and in the query. Numbers, booleans and lists are converted from their text. */
+  readonly params?: Fields
+  readonly query?: Fields
+  /** A JSON body, whatever its Content-Type says; an empty body counts as `{}`. `bytes` passes the body as it is. */
+  readonly body?: v.GenericSchema | 'bytes'
+  /** A JSON response, or the media types of one that the handler builds itself. Without it the status is 204. */
+  readonly response?: v.GenericSchema | readonly string[]
+}
+
+export const endpoint = <const E extends Endpoint>(declared: E): E => declared
+
+type Sent<F> = F extends Fields ? v.InferInput<v.ObjectSchema<F, undefined>> : Record<never, never>
+type Checked<F> = F extends Fields ? v.InferOutput<v.ObjectSchema<F, undefined>> : Record<never, never>
+
+/** What a client sends. */
+export type ParamsOf<E extends Endpoint> = Sent<E['params']>
+export type QueryOf<E extends Endpoint> = Sent<E['query']>
+export type BodyOf<E extends Endpoint> = E['body'] extends v.GenericSchema ? v.InferInput<E['body']> : never
+
+/** What a client receives. */
+export type ResultOf<E extends Endpoint> = E['response'] extends v.GenericSchema ? Shape<E['response']> : undefined
+
+/** What a handler receives, after validation. */
+export interface InputOf<E extends Endpoint> {
+  readonly params: Checked<E['params']>
+  readonly query: Checked<E['query']>
+  readonly body: E['body'] extends v.GenericSchema ? v.InferOutput<E['body']>
+    : E['body'] extends 'bytes' ? Uint8Array
+    : undefined
+}
+
+/** The type of a schema's values, read-only at every depth. */
+export type Shape<S extends v.GenericSchema> = Frozen<v.InferOutput<S>>
+type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T
+
+/**
+ * URL parsers remove the segments `.` and `..` even if they are percent-encoded, and an empty segment matches no route.
+ * These names therefore get a `~` in front, as do the names that would then be mistaken for them.
+ */
+const needsTilde = /^~*\.{0,2}$/
+
+/** Returns the path segment for the name of a topic, group, tube or user. */
+export const segmentOf = (name: string): string => needsTilde.test(name) ? `~${name}` : encodeURIComponent(name)
+
+/** The inverse of {@link segmentOf}. @throws URIError  if the segment is not percent-encoded UTF-8 */
+export function nameOf (segment: string): string {
+  const name = decodeURIComponent(segment)
+  return needsTilde.test(name) ? name.replace('~', '') : name
+}

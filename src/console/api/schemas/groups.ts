@@ -1,0 +1,163 @@
+/** The endpoints for consumer groups, their lag and their offsets. */
+import * as v from 'valibot'
+import {
+  doc,
+  dryRun,
+  duration,
+  finding,
+  flag,
+  incomplete,
+  int32,
+  known,
+  moment,
+  page,
+  paging,
+  search,
+  showing,
+  text,
+  topicName,
+  whole
+} from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+import { isolation, message } from './messages.ts'
+import { lagTotals, rate } from './topics.ts'
+
+const ofGroup = { group: text() }
+
+const group = {
+  name: v.string(),
+  state: doc(v.string(), '`Empty` without members, `Stable`, or a step of a rebalance.'),
+  coordinator: v.number(),
+  ...lagTotals,
+  inRate: rate,
+  outRate: rate,
+  topics: v.array(v.object({ topic: v.string(), ...lagTotals, inRate: rate, outRate: rate }))
+}
+
+export const groupSummary = v.object({ ...group, members: known })
+export type GroupSummary = Shape<typeof groupSummary>
+
+export const groupDetails = v.object({
+  ...group,
+  assignor: v.string(),
+  members: v.array(v.object({
+    id: v.string(),
+    instanceId: v.nullable(v.string()),
+    clientId: v.string(),
+    host: v.string(),
+    assignment: v.array(v.object({ topic: v.string(), partitions: v.array(v.number()) }))
+  })),
+  partitions: v.array(v.object({
+    topic: v.string(),
+    partition: v.number(),
+    member: doc(v.nullable(v.string()), 'The id of the member that reads the partition.'),
+    leader: known,
+    committed: known,
+    start: known,
+    end: known,
+    stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
+    ...lagTotals,
+    stillSeconds: doc(v.number(), 'For how long the committed offset has been seen not to move despite a lag.')
+  })),
+  findings: doc(v.array(finding), 'Why the group lags, the most likely cause first.'),
+  incomplete
+})
+export type GroupDetails = Shape<typeof groupDetails>
+
+const offsets = v.array(v.strictObject({ topic: topicName, partition: int32(), offset: whole() }))
+
+export const listGroups = endpoint({
+  method: 'GET',
+  path: '/groups',
+  summary: 'List consumer groups with their lag',
+  right: 'Describe on the group and its topics',
+  query: { search, ...paging() },
+  response: page(groupSummary, { total: v.number() })
+})
+
+export const getGroup = endpoint({
+  method: 'GET',
+  path: '/groups/:group',
+  summary: 'Describe a group, and explain its lag',
+  right: 'Describe on the group and its topics',
+  params: ofGroup,
+  response: groupDetails
+})
+
+export const deleteGroup = endpoint({
+  method: 'DELETE',
+  path: '/groups/:group',
+  summary: 'Delete a group that has no members',
+  right: 'Delete on the group',
+  params: ofGroup
+})
+
+export const readAsGroup = endpoint({
+  method: 'POST',
+  path: '/groups/:group/read',
+  summary: 'Read from the committed offsets of a group',
+  description: 'The request joins no group, and is refused while the group has members. Send `offsets` to ' +
+    '`PUT /groups/{group}/offsets` once the messages are processed. Competing workers should use jobs.',
+  right: 'Read on the group and the topic',
+  params: ofGroup,
+  body: v.strictObject({
+    topic: topicName,
+    limit: v.optional(whole(1, 10_000), 100),
+    wait: v.optional(duration('60s'), 0),
+    commit: flag('Commits before the response is sent, so that a lost response loses its messages.'),
+    isolation,
+    ...showing
+  }),
+  response: v.object({ items: v.array(message), offsets, incomplete })
+})
+
+export const commitOffsets = endpoint({
+  method: 'PUT',
+  path: '/groups/:group/offsets',
+  summary: 'Commit offsets for a group that has no members',
+  right: 'Read on the group and the topics',
+  params: ofGroup,
+  // Other fields are ignored, so that the response of a read can be sent as it is.
+  body: v.object({ offsets })
+})
+
+export const deleteOffsets = endpoint({
+  method: 'DELETE',
+  path: '/groups/:group/offsets/:topic',
+  summary: "Delete a group's offsets of one topic",
+  right: 'Delete on the group, and Read on the topic',
+  params: { ...ofGroup, topic: topicName }
+})
+
+export const resetOffsets = endpoint({
+  method: 'POST',
+  path: '/groups/:group/reset',
+  summary: 'Reset the offsets of a group, or preview that',
+  description: 'Only the preview works while the group has members.',
+  right: 'Read on the group and the topics',
+  params: ofGroup,
+  body: v.strictObject({
+    to: v.union([
+      v.picklist(['earliest', 'latest']),
+      v.strictObject({ offset: whole() }),
+      v.strictObject({ time: moment }),
+      v.strictObject({ ago: duration() }),
+      v.strictObject({ shift: whole(-1e15, 1e15) })
+    ], 'expected "earliest", "latest", {"offset": 17}, {"time": "2026-12-31T18:00Z"}, {"ago": "1h"} or {"shift": -10}'),
+    topic: v.optional(doc(topicName, 'By default, all topics in which the group has offsets.')),
+    partitions: v.optional(v.array(int32())),
+    dryRun
+  }),
+  response: v.object({
+    executed: v.boolean(),
+    members: doc(v.number(), 'The number of members, which must stop before the reset.'),
+    changes: v.array(v.object({
+      topic: v.string(),
+      partition: v.number(),
+      before: known,
+      after: known,
+      end: v.number(),
+      note: v.string()
+    }))
+  })
+})

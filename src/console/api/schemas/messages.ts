@@ -1,0 +1,193 @@
+/** The endpoints that produce, search, follow and export messages. */
+import * as v from 'valibot'
+import {
+  base64,
+  boundedBytes,
+  bytes,
+  bytesIn,
+  doc,
+  duration,
+  incomplete,
+  int32,
+  known,
+  moment,
+  paging,
+  showing,
+  text,
+  whole
+} from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+import { ofPartition, ofTopic } from './topics.ts'
+
+export const content = {
+  key: v.nullable(bytes),
+  value: v.nullable(bytes),
+  headers: v.array(v.object({ name: v.string(), value: v.nullable(bytes) }))
+}
+
+export const message = v.object({ partition: v.number(), offset: v.number(), timestamp: v.number(), ...content })
+export type Message = Shape<typeof message>
+
+const sending = {
+  partition: v.optional(int32()),
+  timestamp: v.optional(moment),
+  delay: v.optional(duration()),
+  at: v.optional(moment),
+  ownId: v.optional(doc(boundedBytes(255), 'An idempotency key, for a message with `delay` or `at`.')),
+  messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))
+}
+
+export const newMessage = v.strictObject({
+  value: v.nullable(bytesIn),
+  key: v.optional(v.nullable(bytesIn)),
+  headers: v.optional(
+    v.union([
+      v.array(v.strictObject({ name: text(), value: v.nullable(bytesIn) })),
+      v.record(text(), v.nullable(bytesIn))
+    ]),
+    []
+  ),
+  ...sending
+})
+export type NewMessage = v.InferOutput<typeof newMessage>
+
+export const sent = v.object({
+  partition: v.number(),
+  offset: doc(known, 'Null for a delayed message, which has no offset yet, and for a dropped duplicate.'),
+  id: doc(v.nullable(v.string()), 'The id of a delayed message.')
+})
+export type Sent = Shape<typeof sent>
+
+export const produce = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/messages',
+  summary: 'Send the body as one message',
+  description: 'The body is stored byte for byte, whatever its type. The response follows the commit.',
+  right: 'Write on the topic',
+  params: ofTopic,
+  query: {
+    key: v.optional(v.string()),
+    header: v.optional(doc(v.array(v.string()), '`NAME:VALUE`, once for each header.'), []),
+    ...sending
+  },
+  body: 'bytes',
+  response: sent
+})
+
+export const produceBatch = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/messages/batch',
+  summary: 'Send several messages',
+  description: 'A batch is not atomic. If some messages fail, the problem has the outcome of each in `results`.',
+  right: 'Write on the topic',
+  params: ofTopic,
+  body: v.strictObject({ messages: v.pipe(v.array(newMessage), v.minLength(1), v.maxLength(10_000)) }),
+  response: v.object({ results: v.array(sent) })
+})
+
+const conditions = (description: string) => v.optional(doc(v.pipe(v.array(text()), v.maxLength(16)), description), [])
+
+export const filtering = {
+  contains: v.optional(doc(text(), 'Text that the key, the value or a header contains, in this case.')),
+  key: v.optional(doc(text(), 'The whole key.')),
+  keyBase64: v.optional(doc(base64, 'The whole key, if it is not text.')),
+  header: conditions('`NAME:VALUE`, or `NAME` for any value.'),
+  json: conditions('A path in the value, one of `= != ~ < <= > >=`, and a text or number: `items[0].price>=20`.')
+}
+
+export const isolation = v.optional(v.picklist(['read-committed', 'read-uncommitted']), 'read-committed')
+
+export const selecting = {
+  partition: v.optional(doc(v.array(int32()), 'The partitions to read; all by default.')),
+  from: v.optional(doc(
+    v.pipe(v.string(), v.regex(/^(earliest|latest|[0-9]{1,15})$/, 'expected earliest, latest or an offset')),
+    'Where to begin in each partition: `earliest`, `latest` or an offset.'
+  )),
+  since: v.optional(moment),
+  isolation,
+  ...filtering,
+  ...showing
+}
+
+export const ranging = {
+  ...selecting,
+  until: v.optional(moment),
+  order: v.optional(doc(v.picklist(['oldest', 'newest']), 'Which messages come first.'), 'oldest')
+}
+
+export const searchResult = v.object({
+  items: v.array(message),
+  cursor: doc(v.string(), 'Continues after this page. With `order=oldest` it later finds new messages too.'),
+  done: doc(v.boolean(), 'Whether nothing is left to search.'),
+  stoppedBy: v.picklist(['end', 'limit', 'time', 'bytes']),
+  covered: doc(
+    v.array(v.object({ partition: v.number(), start: v.number(), end: v.number() })),
+    'The offsets that this request has searched; `end` is exclusive.'
+  ),
+  scanned: v.object({ offsets: v.number(), bytes: v.number(), ms: v.number() }),
+  remaining: doc(v.number(), 'The number of offsets that are left to search.'),
+  incomplete
+})
+export type SearchResult = Shape<typeof searchResult>
+
+export const searchMessages = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/messages',
+  summary: 'Read or search messages',
+  description: 'A message must pass all filters. A search stops after 5 s or 256 MiB; repeat it with the `cursor` ' +
+    'until it is `done`. With `wait`, a request that finds nothing waits for new messages.',
+  right: 'Read on the topic',
+  params: ofTopic,
+  query: { ...ranging, ...paging(100), wait: v.optional(duration('60s'), 0) },
+  response: searchResult
+})
+
+export const tailMessages = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/messages/tail',
+  summary: 'Follow new messages as server-sent events',
+  description: 'The events are `ready`, `message`, `skipped` with a number of `offsets`, and `problem`, which ends ' +
+    'the stream. The header Last-Event-ID, or `cursor`, continues an earlier stream.',
+  right: 'Read on the topic',
+  params: ofTopic,
+  query: {
+    ...selecting,
+    cursor: v.optional(v.string()),
+    rate: v.optional(doc(whole(1), 'After this many messages within a second, skips to the end of the topic.'))
+  },
+  response: ['text/event-stream']
+})
+
+export const exportMessages = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/messages/export',
+  summary: 'Download messages as NDJSON or CSV',
+  description: 'A CSV cell that a spreadsheet would take for a formula gets an apostrophe in front. A download that ' +
+    'cannot be completed is cut off, so that it never looks complete.',
+  right: 'Read on the topic',
+  params: ofTopic,
+  query: { ...ranging, format: v.optional(v.picklist(['ndjson', 'csv']), 'ndjson'), limit: v.optional(whole(1)) },
+  response: ['application/x-ndjson', 'text/csv']
+})
+
+const ofMessage = { ...ofPartition, offset: whole(0, 1e15) }
+
+export const getMessage = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/partitions/:partition/messages/:offset',
+  summary: 'Read one message',
+  right: 'Read on the topic',
+  params: ofMessage,
+  query: { isolation, ...showing },
+  response: message
+})
+
+export const downloadMessage = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/partitions/:partition/messages/:offset/:part',
+  summary: 'Download the raw key or value of a message',
+  right: 'Read on the topic',
+  params: { ...ofMessage, part: v.picklist(['key', 'value']) },
+  query: { isolation },
+  response: ['application/octet-stream']
+})

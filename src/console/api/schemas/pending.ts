@@ -1,0 +1,178 @@
+/** The endpoints for messages that consumers cannot read yet: delayed ones, half messages and transactions. */
+import * as v from 'valibot'
+import { doc, duration, flag, incomplete, known, moment, page, paging, text, topicName } from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+import { ofTopic } from './topics.ts'
+
+const messageId = v.pipe(
+  v.string(),
+  v.regex(/^[0-9a-f]{8}-[0-9]{1,9}-[0-9]{1,15}$/, 'expected the id of a message, such as 4f1c22ab-0-17')
+)
+const ofDelayed = { ...ofTopic, id: doc(text(1), 'The id of the message, or `own:` and its idempotency key.') }
+
+const pending = {
+  id: v.nullable(v.string()),
+  ownId: v.nullable(v.string()),
+  topic: v.nullable(v.string()),
+  partition: known,
+  state: doc(v.string(), '`waiting`, `delivered`, `cancelled`, `ended`, `prepared`, `inDoubt` or `rolledBack`.'),
+  dueMs: known,
+  bytes: v.number(),
+  deliveredOffset: known
+}
+export const delayedMessage = v.object(pending)
+export type DelayedMessage = Shape<typeof delayedMessage>
+
+export const delayedTotals = v.object({
+  topic: v.string(),
+  pending: v.number(),
+  pendingBytes: v.number(),
+  delivered: doc(v.number(), 'Like `cancelled` and `failed`, counted since the election of the leaders.'),
+  cancelled: v.number(),
+  failed: v.number(),
+  nextDueMs: known,
+  lateMs: doc(v.number(), 'For how long the next message has been overdue.')
+})
+export type DelayedTotals = Shape<typeof delayedTotals>
+
+export const countDelayed = endpoint({
+  method: 'GET',
+  path: '/delayed',
+  summary: 'List the topics that have delayed messages',
+  right: 'Read on the topic',
+  query: paging(),
+  response: page(delayedTotals, { total: v.number() })
+})
+
+export const listDelayed = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/delayed',
+  summary: 'List waiting messages by their due time',
+  right: 'Read on the topic',
+  params: ofTopic,
+  query: { since: v.optional(moment), until: v.optional(moment), ...paging(100) },
+  response: page(delayedMessage, { totals: delayedTotals })
+})
+
+export const getDelayed = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/delayed/:id',
+  summary: 'Show the state and history of a delayed message',
+  right: 'Read on the topic',
+  params: ofDelayed,
+  response: v.object({ ...pending, history: v.array(v.string()) })
+})
+
+export const cancelDelayed = endpoint({
+  method: 'DELETE',
+  path: '/topics/:topic/delayed/:id',
+  summary: 'Cancel a delayed message',
+  right: 'Write on the topic',
+  params: ofDelayed,
+  response: delayedMessage
+})
+
+export const rescheduleDelayed = endpoint({
+  method: 'PATCH',
+  path: '/topics/:topic/delayed/:id',
+  summary: 'Give a delayed message another due time',
+  right: 'Write on the topic',
+  params: ofDelayed,
+  body: v.union(
+    [v.strictObject({ at: moment }), v.strictObject({ delay: duration() })],
+    'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'
+  ),
+  response: delayedMessage
+})
+
+export const halfMessage = v.object({
+  id: v.string(),
+  topic: v.string(),
+  partition: v.number(),
+  group: v.string(),
+  transactionId: v.string(),
+  state: v.picklist(['prepared', 'inDoubt']),
+  dueMs: doc(v.number(), 'The time of the next check, or when the message came into doubt.'),
+  checks: v.number(),
+  bytes: v.number()
+})
+export type HalfMessage = Shape<typeof halfMessage>
+
+const halves = { inDoubt: flag('Lists only the messages that an operator must decide.'), ...paging(100) }
+
+export const listAllHalves = endpoint({
+  method: 'GET',
+  path: '/half',
+  summary: 'List the undecided half messages of all topics',
+  right: 'Read on the topic',
+  query: halves,
+  response: page(halfMessage, {})
+})
+
+export const listHalves = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/half',
+  summary: 'List the undecided half messages of a topic',
+  right: 'Read on the topic',
+  params: ofTopic,
+  query: halves,
+  response: page(halfMessage, {})
+})
+
+export const decideHalf = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/half/:id/:decision',
+  summary: 'Commit or roll back a half message',
+  right: 'Write on the topic',
+  params: { ...ofTopic, id: messageId, decision: v.picklist(['commit', 'rollback']) },
+  response: delayedMessage
+})
+
+const ofTransaction = { id: text(1) }
+
+const transactionFields = {
+  id: v.string(),
+  state: doc(v.string(), '`Ongoing`, `PrepareCommit` or `PrepareAbort` while a transaction is open.'),
+  isHanging: doc(v.boolean(), 'Whether it has been open for longer than its timeout, or than five minutes.'),
+  producerId: v.number(),
+  producerEpoch: v.number(),
+  timeoutMs: v.number(),
+  startedMs: known,
+  coordinator: v.number(),
+  topics: v.array(v.object({ topic: v.string(), partitions: v.array(v.number()) }))
+}
+export const transaction = v.object(transactionFields)
+export type Transaction = Shape<typeof transaction>
+
+export const listTransactions = endpoint({
+  method: 'GET',
+  path: '/transactions',
+  summary: 'List open transactions',
+  right: 'Describe on the transactional id',
+  query: { all: flag('Includes ids without an open transaction.'), topic: v.optional(topicName), ...paging() },
+  response: page(transaction, { total: v.number() })
+})
+
+export const getTransaction = endpoint({
+  method: 'GET',
+  path: '/transactions/:id',
+  summary: 'Describe a transaction, and where it holds back consumers',
+  right: 'Describe on the transactional id; Read on its topics',
+  params: ofTransaction,
+  response: v.object({
+    ...transactionFields,
+    held: v.array(
+      v.object({ topic: v.string(), partition: v.number(), firstOffset: known, stableEnd: known, end: known })
+    ),
+    incomplete
+  })
+})
+
+export const abortTransaction = endpoint({
+  method: 'POST',
+  path: '/transactions/:id/abort',
+  summary: 'Abort an open transaction',
+  right: 'Write on the transactional id',
+  params: ofTransaction,
+  response: transaction
+})

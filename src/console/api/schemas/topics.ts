@@ -1,0 +1,153 @@
+/** The endpoints for topics and their settings. */
+import * as v from 'valibot'
+import {
+  doc,
+  dryRun,
+  flag,
+  incomplete,
+  int32,
+  known,
+  page,
+  paging,
+  search,
+  setting,
+  text,
+  topicName,
+  whole
+} from './common.ts'
+import { endpoint, type Shape } from './endpoint.ts'
+
+export const ofTopic = { topic: topicName }
+export const ofPartition = { topic: topicName, partition: int32() }
+
+export const rate = doc(known, 'Per second, over up to a minute. Null until a second request gives a second sample.')
+
+export const lagTotals = {
+  lag: doc(known, 'The number of offsets that are left to read.'),
+  lagSeconds: doc(known, 'The age of the oldest unread message. It needs Read on the topic.')
+}
+
+const topic = {
+  name: v.string(),
+  id: v.string(),
+  kind: v.picklist(['plain', 'compacted', 'retries', 'dead-letters', 'internal']),
+  replicas: v.number(),
+  leaderless: v.number(),
+  underReplicated: v.number(),
+  messages: doc(known, 'The number of offsets between the start and the end, which includes markers and gaps.'),
+  bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
+  inRate: rate,
+  groups: v.array(v.object({ group: v.string(), ...lagTotals, outRate: rate })),
+  lag: doc(known, 'The largest lag of a group.'),
+  lagSeconds: known
+}
+
+export const topicSummary = v.object({ ...topic, partitions: v.number() })
+export type TopicSummary = Shape<typeof topicSummary>
+
+export const topicDetails = v.object({
+  ...topic,
+  partitions: v.array(v.object({
+    partition: v.number(),
+    leader: known,
+    replicas: v.array(v.number()),
+    inSync: v.array(v.number()),
+    offline: v.array(v.number()),
+    start: known,
+    end: known,
+    stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
+    bytes: known,
+    inRate: rate,
+    slots: doc(known, 'The number of ordering slots that lead to this partition.')
+  })),
+  skew: doc(known, 'The messages of the fullest partition, divided by the mean of the others.'),
+  settings: v.array(setting),
+  incomplete
+})
+export type TopicDetails = Shape<typeof topicDetails>
+
+const settingValue = v.union([text(), v.number(), v.boolean()])
+
+export const listTopics = endpoint({
+  method: 'GET',
+  path: '/topics',
+  summary: 'List topics with their sizes, rates and lags',
+  right: 'Describe on the topic',
+  query: { search, internal: flag('Includes the internal topics.'), ...paging() },
+  response: page(topicSummary, { total: v.number() })
+})
+
+export const createTopic = endpoint({
+  method: 'POST',
+  path: '/topics',
+  summary: 'Create a topic',
+  right: 'Create on the topic or the cluster',
+  body: v.strictObject({
+    name: topicName,
+    partitions: v.optional(int32(1)),
+    replicas: v.optional(whole(1, 2 ** 15 - 1)),
+    settings: v.optional(doc(v.record(text(), settingValue), 'Such as {"retention.ms": "7d"}.'), {})
+  }),
+  response: v.object({ name: v.string(), id: v.string(), partitions: v.number(), replicas: v.number() })
+})
+
+export const getTopic = endpoint({
+  method: 'GET',
+  path: '/topics/:topic',
+  summary: 'Describe a topic with its partitions, groups and settings',
+  right: 'Describe on the topic; DescribeConfigs for its settings',
+  params: ofTopic,
+  response: topicDetails
+})
+
+export const deleteTopic = endpoint({
+  method: 'DELETE',
+  path: '/topics/:topic',
+  summary: 'Delete a topic with all its messages',
+  right: 'Delete on the topic',
+  params: ofTopic
+})
+
+export const alterTopic = endpoint({
+  method: 'PATCH',
+  path: '/topics/:topic/settings',
+  summary: 'Change settings of a topic; null restores a default',
+  right: 'AlterConfigs on the topic',
+  params: ofTopic,
+  body: v.record(text(), v.nullable(settingValue))
+})
+
+export const addPartitions = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/partitions',
+  summary: 'Add partitions to a topic',
+  right: 'Alter on the topic',
+  params: ofTopic,
+  body: v.strictObject({ total: doc(int32(1), 'The new number of partitions, including the existing ones.') })
+})
+
+export const truncateTopic = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/truncate',
+  summary: 'Delete the oldest messages of a topic, or all',
+  right: 'Delete on the topic',
+  params: ofTopic,
+  body: v.strictObject({
+    below: doc(v.union([v.literal('end'), whole()]), 'The first offset to keep, or `end` to keep nothing.'),
+    partitions: v.optional(v.array(int32())),
+    dryRun
+  }),
+  response: v.object({
+    executed: v.boolean(),
+    changes: v.array(v.object({ partition: v.number(), before: v.number(), after: v.number() }))
+  })
+})
+
+export const placeMessageGroup = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/message-groups/:messageGroup',
+  summary: 'Find the slot and partition of a message group',
+  right: 'Describe on the topic',
+  params: { ...ofTopic, messageGroup: text(1) },
+  response: v.object({ messageGroup: v.string(), slot: v.number(), partition: known })
+})
