@@ -1,0 +1,65 @@
+# Three brokers on one machine, without security, for development. In the root of the repository:
+#
+#   npm pack && docker compose --file deploy/compose/compose.yaml up --build --wait
+#
+# Programs on this machine connect to localhost:9092, and other containers of this project to broker-1:9092. The console
+# is at http://localhost:9092/ui.
+name: ringmq
+
+x-broker: &broker
+  image: ringmq
+  pull_policy: never
+  restart: unless-stopped
+  stop_grace_period: 90s
+  ulimits: { nofile: 200000 }
+  healthcheck:
+    test: [CMD, node, -e, "fetch('http://127.0.0.1:9092/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    interval: 30s
+    start_period: 2m
+    start_interval: 2s
+
+x-settings: &settings
+  RINGMQ_THREADS: 2
+  RINGMQ_RAFT_ADDR: 0.0.0.0:7001
+  RINGMQ_DISCOVERY_ENDPOINTS: broker-1:7001,broker-2:7001,broker-3:7001
+  RINGMQ_DEFAULT_REPLICATION_FACTOR: 3
+  # The console needs no login here, so the ports are published only on the loopback address.
+  RINGMQ_HTTP_CONSOLE: "on"
+
+services:
+  broker-1:
+    <<: *broker
+    build: ../..
+    ports: ["127.0.0.1:9092:19092", "127.0.0.1:11300:11300"]
+    volumes: ["broker-1:/data"]
+    environment:
+      <<: *settings
+      RINGMQ_NODE_ID: broker-1
+      RINGMQ_ADVERTISED_ADDR: broker-1
+      RINGMQ_ADVERTISED_RAFT_ADDR: broker-1:7001
+      RINGMQ_LISTENERS: '[{ name: outside, bind: "0.0.0.0:19092", advertised: "localhost:9092" }]'
+  broker-2:
+    <<: *broker
+    ports: ["127.0.0.1:9093:19092"]
+    volumes: ["broker-2:/data"]
+    environment:
+      <<: *settings
+      RINGMQ_NODE_ID: broker-2
+      RINGMQ_ADVERTISED_ADDR: broker-2
+      RINGMQ_ADVERTISED_RAFT_ADDR: broker-2:7001
+      RINGMQ_LISTENERS: '[{ name: outside, bind: "0.0.0.0:19092", advertised: "localhost:9093" }]'
+  broker-3:
+    <<: *broker
+    ports: ["127.0.0.1:9094:19092"]
+    volumes: ["broker-3:/data"]
+    environment:
+      <<: *settings
+      RINGMQ_NODE_ID: broker-3
+      RINGMQ_ADVERTISED_ADDR: broker-3
+      RINGMQ_ADVERTISED_RAFT_ADDR: broker-3:7001
+      RINGMQ_LISTENERS: '[{ name: outside, bind: "0.0.0.0:19092", advertised: "localhost:9094" }]'
+
+volumes:
+  broker-1:
+  broker-2:
+  broker-3:

@@ -1,0 +1,55 @@
+# The number of brokers. After raising it, run `ringmq cluster add`. Before lowering it, drain the last broker.
+replicas: 3
+
+# Build the image from the repository's Dockerfile, and push it to a registry of your own.
+image:
+  repository: ringmq
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+security:
+  # on, migrate or off.
+  mode: "on"
+  # The Secret with the files of the folder `broker` that `ringmq security init` writes. Empty: NAME-security, where
+  # NAME is that of the StatefulSet. Brokers reread it without a restart.
+  secret: ""
+
+# The listener for clients outside Kubernetes. Each broker gets its own Service, because clients connect to the broker
+# that leads a partition.
+outside:
+  # HOST:PORT at which clients reach each broker, in the order of the pods. Empty: no such listener.
+  addresses: []
+  # LoadBalancer or NodePort. With NodePort, each PORT is a node port.
+  type: LoadBalancer
+  annotations: {}
+
+# A plain HTTP port, 9100, for Prometheus. With security on it acts as User:prometheus, which needs the role `monitor`.
+metrics:
+  enabled: false
+
+# Further broker settings, as in a configuration file. They override the chart's own, and `listeners` adds to them.
+config:
+  # Without this, a pod that has no CPU limit starts a thread for each core of its node.
+  threads: 2
+
+# Secrets that `config` refers to, such as those of webhooks. Each appears in /etc/ringmq/secrets/NAME.
+secrets: []
+
+storage:
+  size: 50Gi
+  # Empty: the cluster's default class.
+  className: ""
+
+resources:
+  requests: { cpu: "2", memory: 1Gi }
+  # The page cache counts towards this limit, and serves consumers that lag.
+  limits: { memory: 2Gi }
+
+clusterDomain: cluster.local
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+# Empty: brokers prefer different nodes and zones.
+affinity: {}
