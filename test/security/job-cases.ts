@@ -173,6 +173,7 @@ const forbidden = /^403 .*needs Describe on the cluster/
 
 export const routeCases: readonly RouteCase[] = [
   { path: '/health', needs: undefined, allowed: /^200 .*"ok"/ },
+  { path: '/ready', needs: undefined, allowed: /^200 .*"ready"/ },
   { path: '/metrics', needs: 'cluster Describe', allowed: /^200 .*ringmq_requests_total/s, denied: forbidden },
   { path: '/cluster/status', needs: 'cluster Describe', allowed: /^200 .*"brokers"/, denied: forbidden }
 ]

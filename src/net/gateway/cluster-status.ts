@@ -115,6 +115,23 @@ export function ownPartitions (cluster: ClusterImage, topics: Iterable<TopicImag
   return counts
 }
 
+/**
+ * Counts this broker's replicas that have a live leader and are not in sync with it. Replicas that are being added do
+ * not count, because no majority depends on them yet.
+ */
+export function replicasBehind (cluster: ClusterImage, topics: Iterable<TopicImage>): number {
+  const { self } = cluster
+  const live = liveBrokers(cluster)
+  let count = 0
+  for (const { partitions } of topics) {
+    for (const partition of partitions) {
+      const isMember = holdersOf(partition).includes(self) && !partition.adding.includes(self)
+      if (isMember && live.has(partition.leader) && !partition.isr.includes(self)) count++
+    }
+  }
+  return count
+}
+
 /** Counts the partitions of the whole cluster that have no live leader, like Kafka's OfflinePartitionsCount. */
 export function offlinePartitions (cluster: ClusterImage, topics: Iterable<TopicImage>): number {
   const live = liveBrokers(cluster)

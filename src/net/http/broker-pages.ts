@@ -12,7 +12,7 @@ import {
 } from '../gateway/cluster-status.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { GroupLagReader } from './group-lag.ts'
-import { type Health, healthOf } from './health.ts'
+import { type Health, healthOf, readinessOf } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
 import type { HttpPages } from './http-server.ts'
 import { type MetricsPage, metricsPage } from './metrics-page.ts'
@@ -53,6 +53,11 @@ export class BrokerPages implements HttpPages {
       refusingPartitions: total(metrics.refusingPartitions),
       stalledPartitions: total(metrics.stalledPartitions)
     })
+  }
+
+  readiness (): Health {
+    const { metadata, logins } = this.#gateway
+    return readinessOf({ node: this.#options.config.nodeId, metadata, admitsUsers: logins?.isReady !== false })
   }
 
   async guard (request: GuardedRequest): Promise<Rejection | undefined> {

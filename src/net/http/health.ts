@@ -1,5 +1,6 @@
-/** Computes the response to GET /health. */
+/** Computes the responses to GET /health and /ready. */
 import { noNode } from '../../actors/controller/messages.ts'
+import { replicasBehind } from '../gateway/cluster-status.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 
 export interface HealthFacts {
@@ -33,4 +34,20 @@ export function healthOf (facts: HealthFacts): Health {
   const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
   const waiting = admitsUsers ? {} : { waitsFor: 'controller' }
   return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled, ...waiting } }
+}
+
+/**
+ * A broker is ready once it has caught up, so that a rolling restart may stop the next one. A full disk or a lost
+ * majority leaves it ready: a load balancer would otherwise drop all brokers, and the console with them, just when an
+ * operator needs one.
+ */
+export function readinessOf (
+  { node, metadata, admitsUsers }: Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'>
+): Health {
+  const { cluster } = metadata
+  const behind = replicasBehind(cluster, metadata.topics())
+  const isMember = metadata.ready && admitsUsers && metadata.broker(cluster.self)?.fenced === false
+  const healthy = isMember && behind === 0
+  const waiting = isMember ? {} : { waitsFor: 'controller' }
+  return { healthy, text: { status: healthy ? 'ready' : 'catching-up', node, replicasBehind: behind, ...waiting } }
 }

@@ -1,18 +1,20 @@
 /**
  * HTTP on the broker's port: a connection whose first bytes are an HTTP request is handed to node:http.
  *
- * It serves GET /health, /metrics and /cluster/status, for monitoring systems and operators. Only /health is public.
+ * It serves GET /health and /ready, which are public, and /metrics and /cluster/status.
  */
 import type http from 'node:http'
 import { Duplex } from 'node:stream'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Connection, Receiver } from '../connection.ts'
+import type { Health } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
 
 export interface HttpPages {
   /** Returns whether this broker is healthy, and a body that gives the reason if it is not. */
-  health(): { readonly healthy: boolean, readonly text: object }
+  health(): Health
   metrics(): Promise<{ readonly contentType: string, readonly text: string }>
+  readiness(): Health
   clusterStatus(): object
   /** Returns why the client may not read a page that is not public, or undefined if it may. */
   guard(request: GuardedRequest): Promise<Rejection | undefined>
@@ -35,14 +37,11 @@ const jsonPage = (status: number, value: object): Page => ({
   text: JSON.stringify(value) + '\n'
 })
 
+const healthPage = ({ healthy, text }: Health): Page => jsonPage(healthy ? 200 : 503, text)
+
 export const httpRoutes: ReadonlyMap<string, Route> = new Map<string, Route>([
-  ['/health', {
-    isPublic: true,
-    render: pages => {
-      const { healthy, text } = pages.health()
-      return jsonPage(healthy ? 200 : 503, text)
-    }
-  }],
+  ['/health', { isPublic: true, render: pages => healthPage(pages.health()) }],
+  ['/ready', { isPublic: true, render: pages => healthPage(pages.readiness()) }],
   ['/metrics', { isPublic: false, render: async pages => ({ status: 200, ...await pages.metrics() }) }],
   ['/cluster/status', { isPublic: false, render: pages => jsonPage(200, pages.clusterStatus()) }]
 ])

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { healthOf, type HealthFacts } from '../../../src/net/http/health.ts'
+import { healthOf, type HealthFacts, readinessOf } from '../../../src/net/http/health.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { brokerImage, clusterImage } from '../network-kit.ts'
 
@@ -38,4 +38,25 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
     true,
     'in a cluster that may be the fault of others'
   )
+})
+
+t.test('a broker is ready when it has caught up with every leader', async t => {
+  const readiness = (partition: object, { fenced = [] as number[], admitsUsers = true } = {}) => {
+    const brokers = [1, 2, 3].map(id => ({ ...brokerImage(id), fenced: fenced.includes(id) }))
+    const partitions = [{ leader: 2, replicas: [1, 2, 3], isr: [1, 2, 3], adding: [], removing: [], ...partition }]
+    const cache = new MetadataCache()
+    cache.replace(
+      [{ name: 't', id: 'id', config: {}, partitions }] as never,
+      clusterImage(brokers, { self: 1 as never })
+    )
+    return readinessOf({ node: 'a', metadata: cache, admitsUsers })
+  }
+  t.strictSame(readiness({}), { healthy: true, text: { status: 'ready', node: 'a', replicasBehind: 0 } })
+  t.match(readiness({ isr: [2, 3] }), { healthy: false, text: { status: 'catching-up', replicasBehind: 1 } })
+  t.ok(readiness({ isr: [1, 2] }).healthy, 'another broker is behind')
+  t.ok(readiness({ isr: [2, 3], adding: [1] }).healthy, 'a move is still copying')
+  t.ok(readiness({ isr: [2] }, { fenced: [2, 3] }).healthy, 'there is no leader to catch up with')
+  t.match(readiness({}, { fenced: [1] }), { healthy: false, text: { waitsFor: 'controller' } })
+  t.notOk(readiness({}, { admitsUsers: false }).healthy)
+  t.notOk(readinessOf({ node: 'a', metadata: new MetadataCache(), admitsUsers: true }).healthy)
 })
