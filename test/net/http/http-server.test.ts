@@ -18,6 +18,7 @@ const hugePage = 'x'.repeat(64 << 20)
 
 const pages: HttpPages = {
   health: () => ({ healthy: true, text: { status: 'ok' } }),
+  readiness: () => ({ healthy: true, text: { status: 'ready' } }),
   metrics: async () => ({ contentType: 'text/plain', text: 'metric 1\n' }),
   clusterStatus: () => ({ topics: [] }),
   guard: async () => undefined
