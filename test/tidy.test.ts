@@ -100,6 +100,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   re2js: ['src/base/text/pattern.ts'],
   valibot: ['src/base/config/setting.ts', 'src/console/'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
+  '@hono/node-server': ['src/console/server.ts'],
   hono: ['src/console/'],
   yaml: ['src/base/config/config-file.ts'],
   commander: ['src/cli/'],
@@ -132,6 +133,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/net/',
     'src/client/cluster/connection.ts',
     'src/client/security/',
+    'src/console/',
     'src/cli/bench/beanstalk.ts',
     'src/cli/ip-address.ts',
     'src/disk/folder-lock.ts'
@@ -150,8 +152,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:ffi': ['src/linux/ffi.ts'],
   'node:worker_threads': ['src/runtime/'],
-  'node:child_process': [],
-  'node:http': ['src/broker/token-keys-watch.ts', 'src/net/http/http-server.ts', 'src/discovery/etcd-client.ts'],
+  'node:child_process': ['src/net/http/console/console-process.ts'],
+  'node:http': ['src/broker/token-keys-watch.ts', 'src/net/http/', 'src/console/', 'src/discovery/etcd-client.ts'],
   'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
   'node:dgram': []
 }
@@ -167,6 +169,7 @@ const entries = [
   'src/index.ts',
   'src/jobs/index.ts',
   'src/cli/main.ts',
+  'src/console/main.ts',
   'src/broker/reactor.ts',
   'src/broker/scan-job.ts',
   'src/broker/cleaner-job.ts',

@@ -9,6 +9,7 @@ import type { HostPort } from '../base/address.ts'
 import type { Membership } from '../discovery/membership.ts'
 import type { BrokerIdentity } from '../net/kafka/request-context.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
+import type { LocalSocket } from '../security/delegation.ts'
 import type { FileContents } from '../security/security-files.ts'
 
 export const votesName = 'votes'
@@ -85,6 +86,8 @@ export interface ReactorInit {
   readonly incarnation: number
   /** Whether the machine went down without a clean stop, so that writes that were not synced may be lost. */
   readonly amnesia: boolean
+  /** The way to the console's process; undefined if no listener serves the console. */
+  readonly consoleSocket?: LocalSocket | undefined
   /** The only part that changes while the broker runs. Undefined if the broker has no such files. */
   readonly securityFiles?: FileContents
 }

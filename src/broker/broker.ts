@@ -30,6 +30,8 @@ import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
+import { ConsoleProcess } from '../net/http/console/console-process.ts'
+import { newLocalSocket } from '../net/http/console/local-socket.ts'
 import { createGuestTable } from '../net/kafka/moves/guests.ts'
 import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
@@ -121,6 +123,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
     ...settings,
+    // The console starts a process, which a program that embeds a broker must ask for.
+    httpConsole: settings.httpConsole ?? 'off',
     // The faster paths rely on experimental parts of Node, which must not put another program at risk unasked.
     io: settings.io ?? 'portable',
     monitorIntervalMs: settings.monitorIntervalMs ?? 0,
@@ -171,19 +175,24 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       onProgress: hooks.onStartNews
     })
   )
+  const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
+  const consoleProcess = consoleSocket &&
+    new ConsoleProcess({ socket: consoleSocket, entry: moduleUrl('../console/main'), logger: log.logger })
   const init = place.then(async found => ({
     ...reactorInit(config, threads, words, logging, found),
+    consoleSocket,
     securityFiles: (await securityFiles).current
   }))
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
-      await Supervisor.start({ threads, program: reactorUrl(), init, edge, resourceLimits, onEvent })
+      await Supervisor.start({ threads, program: moduleUrl('./reactor').href, init, edge, resourceLimits, onEvent })
     const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
+      await consoleProcess?.listen()
       await placeActors(runtime, config, listeners, threads)
       discovery = await openDiscovery({
         config,
@@ -224,6 +233,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           await discovery.close()
           hooks.onStopProgress?.()
           const clean = await runtime.close()
+          await consoleProcess?.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
           if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
@@ -256,6 +266,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return running
   } catch (error) {
     stopped.abort(error)
+    await consoleProcess?.close()
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
     if (logging.file !== undefined) {
       log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
@@ -400,7 +411,7 @@ function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
   }
 }
 
-/** Returns the module that threads run, with this file's own extension: `.ts` from a checkout, `.js` when built. */
-function reactorUrl (): string {
-  return new URL(`./reactor${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url).href
+/** Returns a module with this file's own extension: `.ts` from a checkout, `.js` when built. */
+function moduleUrl (path: string): URL {
+  return new URL(path + import.meta.url.slice(import.meta.url.lastIndexOf('.')), import.meta.url)
 }

@@ -12,7 +12,7 @@ import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
 import type { CachedFiles } from '../log/segment-ranges.ts'
 import { type ClientSockets, nodeSockets } from '../net/client-socket.ts'
-import { HttpServer, type HttpPages } from '../net/http/http-server.ts'
+import { httpLimits, HttpServer, type HttpPages, type OpenConsole } from '../net/http/http-server.ts'
 import { Listener, type ListenOptions } from '../net/listener.ts'
 import type { HttpPort } from '../net/kafka/kafka-server.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
@@ -55,7 +55,7 @@ export interface ReactorPorts {
   listen(options: ListenOptions): Promise<{ close(): void }>
   /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
   readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
-  http(pages: HttpPages): HttpPort
+  http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
   /** These three load code that many threads never need. Loading takes real time, which a simulator must avoid. */
   decompress(): Promise<Decompress>
   openJobs(): Promise<typeof openJobs>
@@ -110,7 +110,7 @@ export function nodePorts (
       secureLinks(transport, config, { ...parts, audit })
       return openClientTls(parts)
     },
-    http: pages => new HttpServer(pages),
+    http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole),
     decompress: async () => (await import('../record/compression.ts')).decompress,
     openJobs: async () => (await import('./open-jobs.ts')).openJobs,
     peerLinks: async () => (await import('../net/peers/peer-links.ts')).PeerLinks,

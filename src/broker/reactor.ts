@@ -35,6 +35,7 @@ import { brokerSecurity, tubeRights } from './broker-security.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
+import type { PreparedHandle } from '../net/client-socket.ts'
 import { Gateway } from '../net/gateway/gateway.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
@@ -368,7 +369,13 @@ class Reactor {
       gateway,
       ...secured,
       reader: this.#fetchReader(),
-      http: this.#ports.http(this.#pages),
+      http: this.#ports.http(
+        this.#pages,
+        init.consoleSocket && (async () => {
+          const { openConsole } = await import('./open-console.ts')
+          return await openConsole({ init, ports: this.#ports, gateway, accept: this.#acceptDelegated })
+        })
+      ),
       metrics: this.#metrics,
       logger: this.#logger,
       sockets: this.#ports.sockets
@@ -377,6 +384,9 @@ class Reactor {
     this.#jobs = undefined
     return gateway
   }
+
+  readonly #acceptDelegated = (handle: PreparedHandle): void =>
+    this.#kafka!.acceptDelegated(handle, this.#context.init.listenerConfigs[0]!)
 
   /** Returns a function that returns the current incarnation's server, and creates it for the first client. */
   async #loadJobs (): Promise<() => JobsServer> {
@@ -515,6 +525,7 @@ class Reactor {
       self,
       runtime: system,
       transport: this.#ports.transport,
+      acceptClient: this.#acceptDelegated,
       random: this.#ports.random,
       metrics: this.#metrics,
       logger: this.#logger

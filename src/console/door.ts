@@ -28,6 +28,9 @@ export interface Clients {
 
 export interface Door extends Clients {
   readonly caller: Caller
+  /** Whether the caller has logged in with the form. */
+  readonly hasCookie?: boolean
+  readonly clusterId?: string
   /** The id of the broker that received the HTTP request. */
   readonly nodeId: number
   /** Aborted when the response is complete, the client has left, or its login has ended. */

@@ -1,5 +1,6 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
+import type { Caller } from '../security/caller.ts'
 import { type PostHandle, transferSocket } from './socket-transfer.ts'
 
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
@@ -50,6 +51,8 @@ export interface PeerCertificate {
 export interface Channel {
   readonly isTls: boolean
   readonly peerCertificate?: PeerCertificate | undefined
+  /** The caller for which a broker's console has opened the connection. */
+  readonly delegated?: Caller | undefined
 }
 
 /** Takes the place of a raw handle once a listener has read the first bytes, and any TLS handshake has ended. */

@@ -482,5 +482,5 @@ function isTls (bytes: Uint8Array, at: number): boolean {
 /** Returns whether the bytes begin an HTTP request. As a frame length, each of these prefixes is over a gigabyte. */
 function isHttp (bytes: Uint8Array, at: number): boolean {
   const word = String.fromCharCode(bytes[at]!, bytes[at + 1]!, bytes[at + 2]!, bytes[at + 3]!)
-  return word === 'GET ' || word === 'HEAD' || word === 'POST' || word === 'PUT ' || word === 'DELE' || word === 'OPTI'
+  return ['GET ', 'HEAD', 'POST', 'PUT ', 'PATC', 'DELE', 'OPTI'].includes(word)
 }

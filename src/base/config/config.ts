@@ -20,6 +20,7 @@ import {
   endpoints,
   type Given,
   integer,
+  listOf,
   maxInt32,
   nodeName,
   oneOf,
@@ -31,7 +32,8 @@ import {
   text,
   type Unused,
   type Values,
-  withoutEffect
+  withoutEffect,
+  webHost
 } from './setting.ts'
 
 export { ConfigError }
@@ -265,6 +267,19 @@ export const settings = {
     10_000,
     integer(0, 50_000),
     'Maximum number of committed offsets with consumer lag metrics; further groups are left out. 0: none'
+  ),
+
+  httpConsole: setting(
+    'http.console',
+    'auto',
+    oneOf('auto', 'on', 'off'),
+    'Where `/ui` and `/api/v1` are served; `auto`: on listeners with a login or on loopback. `startBroker` has `off`'
+  ),
+  httpHosts: setting(
+    'http.hosts',
+    '',
+    listOf(webHost),
+    'Further names, as `HOST` or `HOST:PORT`, under which browsers reach the console, such as that of a proxy'
   ),
 
   raftAddr: setting(

@@ -2,7 +2,7 @@
  * The broker's listeners: the fields of an entry of the setting `listeners`, and the policy that follows from an entry
  * and `security.mode`. The settings `bind_port` and `jobs_port` define two listeners without an entry.
  */
-import { type HostPort, parseAddress, parseBindAddress } from '../address.ts'
+import { type HostPort, isLoopback, parseAddress, parseBindAddress } from '../address.ts'
 import { suggestion } from '../text/nearest.ts'
 import { defaultJobsListenerName, defaultListenerName } from './listener-names.ts'
 import {
@@ -51,7 +51,7 @@ export interface ListenerEntry {
   readonly certificate_name?: 'subject' | 'cn'
   /** The claim of a token that is a local user name. Default: none, so the principal is `User:oauth:SUBJECT`. */
   readonly token_name?: string
-  /** `monitoring` limits HTTP to `/health`, `/metrics` and `/cluster/status`. Default: `all`. */
+  /** `monitoring` limits HTTP to `/health`, `/metrics` and `/cluster/status`. Default: as `http.console` says. */
   readonly http?: 'all' | 'monitoring'
   /** IP addresses or networks whose connections must begin with a PROXY v2 header. */
   readonly proxies?: string | readonly string[]
@@ -67,6 +67,8 @@ export interface ListenerConfig {
   readonly advertised: HostPort
   /** The port of the first thread; 0: chosen by the broker; undefined: the threads have no addresses here. */
   readonly threadPort: number | undefined
+  /** Whether clients are not told the threads of any broker. */
+  readonly hidesThreads?: boolean
   /** `expected` occurs under `migrate`: plaintext is accepted and reported, because `on` would reject it. */
   readonly tls: 'required' | 'expected' | 'optional' | 'off'
   /**
@@ -83,7 +85,8 @@ export interface ListenerConfig {
   readonly certificateName: 'subject' | 'cn'
   /** The claim that is taken as a local user name, or undefined. */
   readonly tokenName: string | undefined
-  readonly http: 'all' | 'monitoring'
+  /** Which clients get the console. `logged-in` occurs under `migrate`, where others are admitted to Kafka. */
+  readonly http: 'all' | 'logged-in' | 'monitoring'
   /** IP addresses, or networks such as `10.0.0.0/8`. */
   readonly proxies: readonly string[]
 }
@@ -102,6 +105,7 @@ export interface ListenerSettings {
   readonly securityMode: SecurityMode
   readonly securityDir: string
   readonly oauthIssuer: string
+  readonly httpConsole: 'auto' | 'on' | 'off'
 }
 
 const fields = {
@@ -120,7 +124,7 @@ const fields = {
   principal: setting('principal', '', orEmpty(principal), ''),
   certificate_name: setting('certificate_name', 'subject', oneOf('subject', 'cn'), ''),
   token_name: setting('token_name', '', text('the name of a claim, or empty'), ''),
-  http: setting('http', 'all', oneOf('all', 'monitoring'), ''),
+  http: setting('http', '', oneOf('', 'all', 'monitoring'), ''),
   proxies: setting('proxies', '', listOf(network), '')
 } as const satisfies Record<keyof ListenerEntry, unknown>
 type Fields = Values<typeof fields>
@@ -217,9 +221,9 @@ function contradictions (entry: Fields, entries: readonly Fields[], settings: Li
 
 function policyOf (
   entry: Fields,
-  { securityMode: mode, securityDir, oauthIssuer }: ListenerSettings
+  { securityMode: mode, securityDir, oauthIssuer, bindAddr, httpConsole }: ListenerSettings
 ): Omit<ListenerConfig, 'bind' | 'advertised' | 'threadPort'> {
-  const { name, protocol, auth, http, proxies } = entry
+  const { name, protocol, auth, proxies } = entry
   const demand = mode === 'on' ? 'required' : 'expected'
   const tls = entry.tls !== '' ? entry.tls : mode !== 'off' ? demand : securityDir === '' ? 'off' : 'optional'
   const login = mode === 'off' || entry.principal !== '' || auth.includes('none') ? 'none' : demand
@@ -238,7 +242,20 @@ function policyOf (
     certificate: login !== 'none' && (protocol === 'jobs' || auth.includes('certificate')),
     certificateName: entry.certificate_name,
     tokenName: entry.token_name === '' ? undefined : entry.token_name,
-    http,
+    http: httpOf(entry, login, parseBindAddress(entry.bind)?.host ?? bindAddr, httpConsole),
     proxies
   }
+}
+
+/** A port that was opened to other machines for `/metrics` must not begin to let them delete topics over HTTP. */
+function httpOf (
+  { protocol, http }: Fields,
+  login: ListenerConfig['login'],
+  host: string,
+  wanted: ListenerSettings['httpConsole']
+): ListenerConfig['http'] {
+  if (wanted === 'off' || protocol === 'jobs') return 'monitoring'
+  if (http !== '') return http
+  if (wanted === 'on' || login === 'required' || isLoopback(host)) return 'all'
+  return login === 'expected' ? 'logged-in' : 'monitoring'
 }

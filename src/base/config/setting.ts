@@ -263,6 +263,10 @@ const shaped = (isAllowed: (text: string) => boolean, allowed: string): Kind<str
   allowed
 })
 export const principal = shaped(text => /^User:(?!\*$)\P{Cc}+$/u.test(text), 'a principal such as User:alice')
+export const webHost = shaped(
+  text => !/[\s@/\\?#*]/.test(text) && URL.canParse(`http://${text}`),
+  'a host name with an optional port, such as mq.example.com or mq.example.com:8443'
+)
 export const httpsUrl = shaped(text => {
   const url = URL.parse(text)
   return url?.protocol === 'https:' && url.username === '' && url.password === ''

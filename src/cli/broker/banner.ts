@@ -28,6 +28,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     ...threads === 1 ? [] : [`  clients  ${movesText(config)}`],
     `  fetches  ${problem === undefined ? 'sendfile' : `copied, because ${problem}`}`,
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
+    ...config.httpConsole === 'off' ? [] : [`  console  ${consoleText(broker, listeners)}`],
     `  health   curl http://${here}/health`,
     ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>
       name === defaultJobsListenerName
@@ -43,6 +44,15 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  ${programName} produce --topic demo --message 'hello' --count 5${target}`,
     `  ${programName} consume --topic demo${target}`
   ].join('\n')
+}
+
+function consoleText (broker: Broker, listeners: readonly ListenerConfig[]): string {
+  const listener = listeners.find(({ http }) => http !== 'monitoring')
+  if (listener === undefined) return 'off, because no listener requires a login or is on loopback (--http-console on)'
+  const { name, bind: { host }, tls } = listener
+  const { port } = broker.listeners.find(bound => bound.name === name)!
+  const scheme = tls === 'required' || tls === 'expected' ? 'https' : 'http'
+  return `${scheme}://${formatAddress({ host: isWildcard(host) ? '127.0.0.1' : host, port })}/ui`
 }
 
 function movesText (config: BrokerConfig): string {

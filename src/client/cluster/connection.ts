@@ -83,7 +83,8 @@ export class Connection {
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #session: LoginSession | undefined
-  readonly #socket: Socket
+  /** Undefined only until a dial has ended, before which nothing is sent. */
+  #socket: Socket | undefined
   #writer = new Writer(writerBytes)
   /** The requests in flight, oldest first. Callers bound their number by waiting for responses before sending more. */
   readonly #waiting: Waiting[] = []
@@ -123,16 +124,30 @@ export class Connection {
       async (api, version, request) =>
         await new Promise((resolve, reject) => this.#exchange(api, version, request, resolve, reject))
     )
-    const tlsSocket = security?.connectTls(address)
-    this.#socket = (tlsSocket ?? connect({ host: address.host, port: address.port }))
-      .setNoDelay(true)
-      .setKeepAlive(true, keepAliveMs)
-      .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
-      .on('data', chunk => this.#onData(chunk as Buffer))
-      .on('error', (error: NodeJS.ErrnoException) => this.#break(error.code ?? error.message, error))
-      .on('close', () => this.#break('ENDED'))
+    if (security?.dial === undefined) {
+      const tlsSocket = security?.connectTls(address)
+      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port }))
+        .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
+    } else {
+      security.dial(address).then(socket => {
+        this.#use(socket)
+        if (this.#failure === undefined) this.#onConnected()
+        else socket.destroy()
+      }, this.#onError)
+    }
     this.#checkAt(this.#silentSinceMs + this.#silenceMs)
   }
+
+  #use (socket: Socket): Socket {
+    return (this.#socket = socket)
+      .setNoDelay(true)
+      .setKeepAlive(true, keepAliveMs)
+      .on('data', chunk => this.#onData(chunk as Buffer))
+      .on('error', this.#onError)
+      .on('close', () => this.#break('ENDED'))
+  }
+
+  readonly #onError = (error: NodeJS.ErrnoException): void => this.#break(error.code ?? error.message, error)
 
   /** Opens another connection to the same broker, with the same security. */
   redial (limits: TimeLimits): Connection {
@@ -321,9 +336,10 @@ export class Connection {
       throw error
     }
     const parts = this.#writer.finish()
-    this.#socket.cork()
-    for (const [i, part] of parts.entries()) this.#socket.write(part, i === parts.length - 1 ? written : undefined)
-    this.#socket.uncork()
+    const socket = this.#socket!
+    socket.cork()
+    for (const [i, part] of parts.entries()) socket.write(part, i === parts.length - 1 ? written : undefined)
+    socket.uncork()
     return correlationId
   }
 
@@ -386,7 +402,7 @@ export class Connection {
       : this.#hasResponded
       ? undefined
       : 'first-request'
-    const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket, step, code, cause)
+    const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket!, step, code, cause)
     if (found?.isFinal === true) return this.#fail(new AccessError(this.address, 'TLS_FAILED', found.text, cause))
     const failure = new ConnectionError(this.address, code, { node: this.#node, cause, advice: found?.text })
     const mayNeedLogin = step === 'first-request' && found !== undefined && this.#security!.hasOnlyTls
@@ -414,7 +430,7 @@ export class Connection {
     this.#failure = failure
     this.#opened.reject(failure)
     this.#cancelCheck?.()
-    this.#socket.destroy()
+    this.#socket?.destroy()
     this.#probe?.close()
     this.#chunks = []
     for (const { reject } of [...this.#waiting.splice(0), ...this.#held.splice(0)]) reject(failure)

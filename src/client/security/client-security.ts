@@ -10,11 +10,14 @@ import { nodeTls, type Security } from './security-options.ts'
 const ipAddress = /^[\d.]+$|:/
 
 export class ClientSecurity {
+  /** Replaces connecting, TLS and the login. It resolves to a socket on which the broker knows the client. */
+  readonly dial: ((address: HostPort) => Promise<Socket>) | undefined
   readonly #security: Security
   readonly #credentials: Credentials | undefined
 
   /** @param waitMs  the longest wait for the program's function that returns a password or token */
-  constructor (security: Security, waitMs: number) {
+  constructor (security: Security, waitMs: number, dial?: ClientSecurity['dial']) {
+    this.dial = dial
     this.#security = security
     this.#credentials = security.login === undefined ? undefined : new Credentials(security.login, waitMs)
   }
@@ -53,6 +56,7 @@ export class ClientSecurity {
 
   /** Explains why a connection broke before the broker had served it, if its security may be the reason. */
   diagnose (socket: Socket, step: Step, code: string, cause: unknown): Diagnosis | undefined {
+    if (this.dial !== undefined) return undefined
     return (this.#security.tls === undefined ? undefined : tlsProblem(socket, code, cause)) ??
       hangUpAdvice(this.#security, step, code)
   }

@@ -9,7 +9,7 @@ import { type Audit, insecureKinds } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'
 import type { Rights } from '../gateway/rights.ts'
-import type { LoginResult, Logins } from '../login/logins.ts'
+import type { AttemptOptions, LoginResult, Logins } from '../login/logins.ts'
 
 export interface HttpGuardParts {
   readonly logins: Pick<Logins, 'identify' | 'byPassword' | 'byToken'>
@@ -31,8 +31,8 @@ export interface Rejection {
   readonly challenges?: readonly string[]
 }
 
-const challenges = { basic: 'Basic realm="RingMQ", charset="UTF-8"', bearer: 'Bearer realm="RingMQ"' } as const
-type Scheme = keyof typeof challenges
+export const challenges = { basic: 'Basic realm="RingMQ", charset="UTF-8"', bearer: 'Bearer realm="RingMQ"' } as const
+export type Scheme = keyof typeof challenges
 
 /** Monitoring matters most during an outage, so a broker without a controller goes by the users that it has stored. */
 const attempt = { mayBeStale: true }
@@ -47,10 +47,8 @@ export async function guard (
   const unauthorized = (error: string): Rejection =>
     schemes.length === 0 ? { status: 403, error } : { status: 401, error, challenges: schemes.map(s => challenges[s]) }
 
-  const [, name = '', credentials = ''] = /^(\w+) +(\S+)$/.exec(authorization ?? '') ?? []
-  const scheme = schemes.find(offered => offered === name.toLowerCase())
-  if (scheme !== undefined) {
-    const result = await logIn(logins, caller, scheme, credentials)
+  const result = await logInByHeader(logins, caller, schemes, authorization, attempt)
+  if (result !== undefined) {
     if (result.kind === 'rejected') return unauthorized('the credentials are not valid')
     if (result.kind === 'unavailable') return { status: 503, error: 'the broker cannot check credentials now; retry' }
     caller = result.caller
@@ -64,19 +62,24 @@ export async function guard (
 }
 
 /** Basic sends the password itself, so without TLS it is offered only where PLAIN is. */
-function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Caller): Scheme[] {
+export function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Pick<Caller, 'isTls'>): Scheme[] {
   const hasBasic = mechanisms.includes('PLAIN') || (isTls && mechanisms.some(isScram))
   return [...hasBasic ? ['basic' as const] : [], ...mechanisms.includes('OAUTHBEARER') ? ['bearer' as const] : []]
 }
 
-async function logIn (
+/** Returns undefined if the header is missing, or its scheme is not offered. */
+export async function logInByHeader (
   logins: HttpGuardParts['logins'],
   origin: Caller,
-  scheme: Scheme,
-  credentials: string
-): Promise<LoginResult> {
-  if (scheme === 'bearer') return await logins.byToken(origin, credentials, attempt)
+  schemes: readonly Scheme[],
+  authorization: string | undefined,
+  options?: AttemptOptions
+): Promise<LoginResult | undefined> {
+  const [, name = '', credentials = ''] = /^(\w+) +(\S+)$/.exec(authorization ?? '') ?? []
+  const scheme = schemes.find(offered => offered === name.toLowerCase())
+  if (scheme === undefined) return undefined
+  if (scheme === 'bearer') return await logins.byToken(origin, credentials, options)
   // Text without a colon may be a password, which must not reach the audit log as a user name.
   const [, user = '', password = ''] = /^([^:]*):(.*)$/s.exec(Buffer.from(credentials, 'base64').toString()) ?? []
-  return await logins.byPassword(origin, { user, password }, attempt)
+  return await logins.byPassword(origin, { user, password }, options)
 }

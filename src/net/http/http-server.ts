@@ -1,14 +1,17 @@
 /**
  * HTTP on the broker's port: a connection whose first bytes are an HTTP request is handed to node:http.
  *
- * It serves GET /health and /ready, which are public, and /metrics and /cluster/status.
+ * It serves GET /health and /ready, which are public, and /metrics and /cluster/status itself, because monitoring needs
+ * them when other things fail. Requests for /ui and /api go to the console's gate.
  */
 import type http from 'node:http'
-import { Duplex } from 'node:stream'
+import type { Duplex } from 'node:stream'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
-import type { Connection, Receiver } from '../connection.ts'
+import type { Connection } from '../connection.ts'
+import { ConnectionStream, headerBytesMax, type HttpClient, type HttpExchange } from './connection-stream.ts'
 import type { Health } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
+import { respondWithProblem } from './problem.ts'
 
 export interface HttpPages {
   /** Returns whether this broker is healthy, and a body that gives the reason if it is not. */
@@ -19,6 +22,8 @@ export interface HttpPages {
   /** Returns why the client may not read a page that is not public, or undefined if it may. */
   guard(request: GuardedRequest): Promise<Rejection | undefined>
 }
+
+export type OpenConsole = () => Promise<{ serve(exchange: HttpExchange): Promise<void> }>
 
 interface Page {
   readonly status: number
@@ -53,27 +58,34 @@ export interface HttpLimits {
   readonly unsentBytesMax: number
 }
 
-const defaultLimits: HttpLimits = { requestMsMax: 10_000, unsentBytesMax: 16 * 1024 * 1024 }
-const headerBytesMax = 8 * 1024
-/** The most bytes kept from one client: the headers, plus the overhead that Node does not count in their size. */
-const receivedBytesMax = 2 * headerBytesMax
+export const httpLimits: HttpLimits = { requestMsMax: 10_000, unsentBytesMax: 16 * 1024 * 1024 }
 /** Responses up to this size, such as /health, are sent even above the limit for unsent bytes. */
 const shortResponseBytes = 1024
+
+const noConsole = {
+  status: 404,
+  detail: 'the console and the API are off on this listener; turn security on, or start the broker with ' +
+    '--http-console on if everyone who reaches the port may read and delete all data'
+}
 
 export class HttpServer {
   #server: Promise<http.Server> | undefined
   #unsentBytes = 0
   readonly #pages: HttpPages
   readonly #limits: HttpLimits
+  readonly #openConsole: OpenConsole | undefined
+  #console: ReturnType<OpenConsole> | undefined
 
-  constructor (pages: HttpPages, limits: HttpLimits = defaultLimits) {
+  /** @param openConsole  absent if the broker has no console */
+  constructor (pages: HttpPages, limits: HttpLimits = httpLimits, openConsole?: OpenConsole) {
     this.#pages = pages
     this.#limits = limits
+    this.#openConsole = openConsole
   }
 
   /** Serves a connection from its first bytes on, which are borrowed. */
-  serve (connection: Connection, first: Uint8Array, listener: ListenerConfig): void {
-    const stream = new ConnectionStream(connection, listener, this.#limits.requestMsMax)
+  serve (connection: Connection, first: Uint8Array, listener: ListenerConfig, admit?: HttpClient['admit']): void {
+    const stream = new ConnectionStream({ connection, listener, admit }, this.#limits.requestMsMax)
     connection.takeOver(stream)
     stream.receive(first)
     this.#server ??= this.#open()
@@ -86,12 +98,38 @@ export class HttpServer {
    */
   async #open (): Promise<http.Server> {
     const { createServer } = await import('node:http')
-    const server = createServer({ maxHeaderSize: headerBytesMax }, (request, response) => {
-      // Pipelined requests get no response: the first response ends the connection, and each page costs memory.
-      if (streamOf(request.socket).begin()) this.#respond(request, response).catch(() => response.destroy())
+    const onRequest = (expectsContinue: boolean): http.RequestListener => (request, response) => {
+      const stream = streamOf(request.socket)
+      const exchange = { request, response, stream, path: request.url!.split('?')[0]!, expectsContinue }
+      stream.enqueue(response, () => {
+        this.#route(exchange).catch(() => response.destroy())
+      })
+    }
+    // With a timeout, Node would promise clients a shorter life of idle connections than they have.
+    return createServer({ maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 }, onRequest(false))
+      .on('checkContinue', onRequest(true))
+      .on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))
+  }
+
+  async #route (exchange: HttpExchange): Promise<void> {
+    const { request, response, stream, path } = exchange
+    const hasConsole = this.#openConsole !== undefined && stream.client.listener.http !== 'monitoring'
+    const isVisit = path === '/' && request.headers.accept?.includes('text/html') === true
+    if (/^\/(ui|api)(\/|$)/.test(path) || (isVisit && hasConsole)) {
+      return hasConsole ? await this.#serveConsole(exchange) : respondWithProblem(exchange, noConsole)
+    }
+    // Pipelined requests get no response: a page ends the connection, and each page costs memory.
+    stream.dropInput()
+    if (exchange.expectsContinue) response.writeContinue()
+    await this.#respond(request, response)
+  }
+
+  async #serveConsole (exchange: HttpExchange): Promise<void> {
+    const gate = await (this.#console ??= this.#openConsole!()).catch((error: NodeJS.ErrnoException) => {
+      this.#console = undefined
+      respondWithProblem(exchange, { status: 503, detail: `the console cannot be opened: ${error.code ?? error.name}` })
     })
-    server.on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))
-    return server
+    if (!exchange.stream.destroyed) await gate?.serve(exchange)
   }
 
   async #respond (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
@@ -120,7 +158,7 @@ export class HttpServer {
     const route = httpRoutes.get(path)
     if (route === undefined) return jsonPage(404, { error: 'there are /health, /metrics and /cluster/status' })
     if (route.isPublic) return await route.render(this.#pages)
-    const { connection, listener } = streamOf(request.socket)
+    const { connection, listener } = streamOf(request.socket).client
     if (listener.tls === 'required' && !connection.channel.isTls) {
       return jsonPage(403, { error: 'this port serves only /health without TLS; use https' })
     }
@@ -134,67 +172,3 @@ export class HttpServer {
 
 /** The socket that node:http passes to callbacks is the stream that it was given. */
 const streamOf = (socket: Duplex): ConnectionStream => socket as ConnectionStream
-
-/** Adapts a connection to the stream that node:http expects, for one request. Input beyond a small limit is dropped. */
-class ConnectionStream extends Duplex implements Receiver {
-  readonly connection: Connection
-  readonly listener: ListenerConfig
-  readonly #timer: NodeJS.Timeout
-  #received = 0
-  #taken = false
-
-  constructor (connection: Connection, listener: ListenerConfig, requestMsMax: number) {
-    super({ allowHalfOpen: false })
-    this.connection = connection
-    this.listener = listener
-    this.#timer = setTimeout(
-      () => connection.destroy(`an HTTP request timed out after ${requestMsMax} ms`),
-      requestMsMax
-    )
-    connection.onClosed = () => this.destroy()
-  }
-
-  receive (chunk: Uint8Array): void {
-    const freeBytes = receivedBytesMax - this.#received
-    this.#received += chunk.length
-    if (freeBytes > 0) this.push(Buffer.from(chunk.subarray(0, freeBytes))) // a copy: the chunk is borrowed
-  }
-
-  /** @returns whether this is the connection's first request */
-  begin (): boolean {
-    const first = !this.#taken
-    this.#taken = true
-    return first
-  }
-
-  /**
-   * Ends the connection of a client that sent invalid HTTP. Errors after the first request are ignored, because the
-   * response to that request is in flight.
-   */
-  reject (errorCode: string | undefined): void {
-    if (this.#taken || !this.writable) return
-    const status = errorCode === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request'
-    this.end(`HTTP/1.1 ${status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`)
-  }
-
-  override _read (): void {}
-
-  override _write (chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    if (this.connection.closed) done()
-    else {
-      this.connection.lend({ release: done })
-      this.connection.write(chunk)
-    }
-  }
-
-  override _final (done: (error?: Error | null) => void): void {
-    done()
-    this.connection.end('')
-  }
-
-  override _destroy (error: Error | null, done: (error?: Error | null) => void): void {
-    clearTimeout(this.#timer)
-    this.connection.destroy('')
-    done(error)
-  }
-}

@@ -116,8 +116,13 @@ export class ClientConnections {
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
     if (typeof admitted === 'object') session.throttle = admitted
+    const { isTls, delegated } = session.connection.channel
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
-    else if (thread === undefined && !session.connection.channel.isTls) this.moves?.watch(session)
+    else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
+  }
+
+  isSurplus (session: Session): boolean {
+    return this.#surplus.has(session)
   }
 
   /** Continues a session that another thread has sent. */

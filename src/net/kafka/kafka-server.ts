@@ -8,6 +8,7 @@
  * Frames are handled in place. When a handler returns, it must be done with the frame's bytes, or have handed them to
  * an actor that copies what it keeps.
  */
+import { formatAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { errorClass, ErrorCode } from '../../base/domain/error-code.ts'
@@ -18,6 +19,8 @@ import { advertise, apis } from '../../protocol/apis.ts'
 import { readRequest, readRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
+import type { Caller } from '../../security/caller.ts'
+import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
@@ -33,8 +36,11 @@ import { handleWithQuotas } from './throttling.ts'
 export type KafkaServerOptions = RequestOptions & ConnectionOptions
 
 export interface HttpPort {
-  /** Serves the connection as HTTP from its first bytes on. */
-  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig): void
+  /**
+   * Serves the connection as HTTP from its first bytes on.
+   * @param admit  called before a request for the console is served; absent for a connection above the limit
+   */
+  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig, admit?: (caller: Caller) => void): void
 }
 
 export class KafkaServer implements ProtocolServer, SessionHost, RequestContext {
@@ -97,6 +103,23 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     }
   }
 
+  /**
+   * Starts a session for the caller that a console acts for. It sees the brokers as clients of `listener` do, but no
+   * threads, because it cannot connect to them.
+   */
+  acceptDelegated (handle: PreparedHandle, listener: ListenerConfig): void {
+    const remote = formatAddress({ host: handle.channel.delegated!.host, port: 0 })
+    const config: ListenerConfig = {
+      ...listener,
+      mechanisms: [],
+      tls: 'optional',
+      http: 'monitoring',
+      hidesThreads: true
+    }
+    if (this.gateway.isReady) this.accept(handle, remote, config)
+    else this.connections.turnAway(handle, remote, config)
+  }
+
   sweep (elapsedMs: number): void {
     this.connections.sweep(this.gateway.now, elapsedMs)
   }
@@ -115,8 +138,13 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     this.connections.closed(session, this.gateway.now)
   }
 
-  handleHttp ({ connection, listener }: Session, first: Uint8Array): void {
-    this.#http.serve(connection, first, listener)
+  handleHttp (session: Session, first: Uint8Array): void {
+    const admit = (caller: Caller): void => {
+      session.caller = caller
+      session.login?.endDeadline()
+    }
+    const { connection, listener } = session
+    this.#http.serve(connection, first, listener, this.connections.isSurplus(session) ? undefined : admit)
   }
 
   // ---- requests

@@ -52,6 +52,8 @@ export interface SessionLogin {
   intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
   /** Shortens a long poll, so that it ends when the login expires. */
   limitWait(request: { maxWaitMs?: number }): void
+  /** Ends the time limit for the login, because the client speaks HTTP and has been admitted. */
+  endDeadline(): void
   /** Returns undefined while the client is logging in. */
   save(): SavedLogin | undefined
   closed(): void

@@ -33,6 +33,10 @@ export class SurplusConnections implements SessionHost {
     return this.#silent.size + this.#http.size
   }
 
+  has (session: Session): boolean {
+    return this.#silent.has(session) || this.#http.has(session)
+  }
+
   /** @param reason  why the client is not served, for the log */
   add (session: Session, reason: string, nowMs: number): void {
     const { countMax, logger, metrics: row } = this.#options

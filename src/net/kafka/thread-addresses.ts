@@ -37,6 +37,7 @@ export class ThreadAddresses {
    * response omits.
    */
   nodes ({ live }: MetadataCache, listener: ListenerConfig): ClientNode[] {
+    if (listener.hidesThreads === true) return []
     return allOnListener(live, listener).flatMap(({ nodeId, host, rack, threadPorts = [] }) =>
       threadPorts.map((port, thread) => ({ nodeId: threadNodeId(nodeId, thread), host, port, rack }))
     )
@@ -46,6 +47,7 @@ export class ThreadAddresses {
    * Returns the node id of the thread that leads a partition, or undefined if the thread is unknown or has no address.
    */
   leaderOf (partition: PartitionImage, metadata: MetadataCache, listener: ListenerConfig): number | undefined {
+    if (listener.hidesThreads === true) return undefined
     const { leader, actor } = partition
     const thread = leader === metadata.cluster.self && actor !== noActor ? this.#threadOf(actor) : partition.thread
     return thread === undefined || onListener(metadata.broker(leader), listener)?.threadPorts?.[thread] === undefined

@@ -136,7 +136,8 @@ export class Logins {
    */
   identify (connection: Pick<Connection, 'remote' | 'channel'>, listener: ListenerConfig): Caller {
     const origin = originOf(connection, listener.name)
-    const { peerCertificate } = connection.channel
+    const { peerCertificate, delegated } = connection.channel
+    if (delegated !== undefined) return delegated
     if (listener.certificate && peerCertificate !== undefined) {
       const verdict = verdictOnCertificate(peerCertificate, listener)
       this.#record({ origin, mechanism: 'certificate' }, verdict)
@@ -182,6 +183,14 @@ export class Logins {
     return principal === adminPrincipal
       ? this.#parts.files.current.adminVerifiers?.join()
       : this.#parts.users.epochOf(principal.slice(principalOf('').length))
+  }
+
+  /** Returns a text that is the same on all brokers, and changes with the caller's password or its epoch. */
+  stampOf (caller: Caller): string {
+    if (!usesPassword(caller.mechanism)) return ''
+    const user = caller.principal.slice(principalOf('').length)
+    const keys = scramMechanisms.map(mechanism => this.#parts.users.credential(user, mechanism)?.storedKey.join())
+    return JSON.stringify([this.epochOf(caller), keys])
   }
 
   #disconnect (user: string, reason: string): void {

@@ -13,6 +13,7 @@ import { peerRejectionReasons } from '../../base/metrics/metrics.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
+import type { Caller, LoginMechanism } from '../../security/caller.ts'
 
 export const FrameKey = {
   hello: 20000,
@@ -59,9 +60,13 @@ export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
 /** The names of the reasons, indexed by number. */
 export const rejectReasonNames: readonly string[] = peerRejectionReasons
 
-/** The purpose of a connection: Raft, controller and partition messages (bulk), or the heartbeats of brokers (beat). */
-export const Purpose = { bulk: 1, beat: 2 } as const
-export type Purpose = (typeof Purpose)[keyof typeof Purpose]
+/**
+ * The purpose of a connection: Raft, controller and partition messages (bulk), the heartbeats of brokers (beat), or the
+ * Kafka requests of a broker's console (client).
+ */
+export const Purpose = { bulk: 1, beat: 2, client: 3 } as const
+/** The purposes for which brokers themselves connect. */
+export type Purpose = typeof Purpose.bulk | typeof Purpose.beat
 
 export interface Hello {
   readonly versionMin: number
@@ -72,9 +77,11 @@ export interface Hello {
   readonly directoryId: string
   /** The intended receiver. The address may belong to another member by now. */
   readonly to: MemberId
-  readonly purpose: Purpose
+  readonly purpose: Purpose | typeof Purpose.client
   /** The sender's thread. That thread's next connection with the same purpose replaces this one. */
   readonly thread: number
+  /** The caller for which the console acts, if the purpose is `client`. */
+  readonly caller?: Caller
 }
 
 export interface Welcome {
@@ -113,11 +120,21 @@ export function readHello (reader: Reader): Hello | undefined {
     nodeName: reader.string(),
     directoryId: reader.uuid(),
     to: reader.int32() as MemberId,
-    purpose: reader.int8() as Purpose,
+    purpose: reader.int8() as Hello['purpose'],
     thread: reader.int16()
   }
-  // Fields that a later version adds after `thread` are ignored.
-  return hello
+  // Further fields, which a later version may add, are ignored.
+  return hello.purpose === Purpose.client ? { ...hello, caller: readCaller(reader) } : hello
+}
+
+function readCaller (reader: Reader): Caller {
+  return {
+    principal: reader.string(),
+    mechanism: reader.string() as LoginMechanism,
+    host: reader.string(),
+    listener: reader.string(),
+    isTls: reader.int8() !== 0
+  }
 }
 
 export function readWelcome (reader: Reader): Welcome {
@@ -140,6 +157,10 @@ export function helloFrame (hello: Hello): Uint8Array {
     writer.int32(hello.to)
     writer.int8(hello.purpose)
     writer.int16(hello.thread)
+    if (hello.caller === undefined) return
+    const { principal, mechanism, host, listener, isTls } = hello.caller
+    for (const text of [principal, mechanism, host, listener]) writer.string(text)
+    writer.int8(Number(isTls))
   })
 }
 

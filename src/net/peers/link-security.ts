@@ -15,7 +15,7 @@ import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/
 import { secureOptions } from '../tls/server-options.ts'
 
 /** OpenSSL ties a key from `pskCallback` to SHA-256. With an empty `ca`, no certificate is trusted. */
-const contextOptions: tls.SecureContextOptions = {
+export const contextOptions: tls.SecureContextOptions = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
   ca: [],
@@ -119,15 +119,17 @@ export class LinkSecurity implements TlsPort {
   }
 
   #setSecrets (secrets: readonly Uint8Array[]): void {
-    this.#keys = secrets.map(secret => ({
-      identity: derive(secret, 'ringmq link identity', 8).toString('hex'),
-      psk: derive(secret, 'ringmq link key', 32)
-    }))
+    this.#keys = secrets.map(linkKeyOf)
     for (const [socket, identity] of this.#identities) {
       if (this.#find(identity) === undefined) socket.destroy(new Error(secretRemoved))
     }
   }
 }
+
+export const linkKeyOf = (secret: Uint8Array): LinkKey => ({
+  identity: derive(secret, 'ringmq link identity', 8).toString('hex'),
+  psk: derive(secret, 'ringmq link key', 32)
+})
 
 const derive = (secret: Uint8Array, purpose: string, bytes: number): Buffer =>
   Buffer.from(hkdfSync('sha256', secret, '', purpose, bytes))

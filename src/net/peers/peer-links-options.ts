@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
-import type { Identity } from './reception.ts'
+import type { Identity, ReceptionHost } from './reception.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
@@ -67,4 +67,5 @@ export interface PeerLinksParts {
   readonly random: RandomSource
   readonly metrics: MetricRow
   readonly logger: Logger
+  readonly acceptClient?: ReceptionHost['acceptClient']
 }

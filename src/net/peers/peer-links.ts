@@ -69,6 +69,7 @@ const subscribeAgain: SubscribeAgain = { kind: 'subscribe-again' }
 
 export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   readonly identity: Identity
+  readonly acceptClient: ReceptionHost['acceptClient']
   readonly #frameBytesMax: number
   readonly #options: PeerLinksOptions
   readonly #parts: PeerLinksParts
@@ -92,6 +93,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#parts = parts
     this.#metrics = parts.metrics
     this.identity = options.identity
+    this.acceptClient = parts.acceptClient
     this.#frameBytesMax = options.limits.frameBytesMax
     this.#reception = new Reception(this, options.limits)
     this.#warnings = new RateLimitedLogger(parts.logger)

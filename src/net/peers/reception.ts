@@ -2,7 +2,8 @@
  * The incoming peer connections of this thread. The first frame says what a connection is for:
  *
  * ```
- *  hello      a peer's thread will send Raft and controller messages (bulk), or the peer will send beats
+ *  hello      a peer's thread will send Raft and controller messages (bulk), or the peer will send beats,
+ *             or its console will send Kafka requests (client)
  *  discover   a broker that looks for a cluster requests this broker's identity; it gets a response at once
  *  join       such a broker asks to become a member; it gets a response when the controller has decided
  *  (other)    rejected, and the connection is closed
@@ -16,6 +17,8 @@ import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
+import type { Caller } from '../../security/caller.ts'
+import type { PreparedHandle } from '../client-socket.ts'
 import {
   responseBytesMax,
   beatFrame,
@@ -69,6 +72,8 @@ export interface ReceptionHost {
    */
   join(from: Incoming, correlation: number, body: object): void
   welcomed(from: Incoming): void
+  /** Serves the connection of another broker's console as a Kafka client. */
+  readonly acceptClient?: ((handle: PreparedHandle) => void) | undefined
   /** Called when a member of `clusterId` sends a hello while this broker belongs to no cluster. */
   sought?(clusterId: string): void
   /**
@@ -290,6 +295,9 @@ export class Incoming implements FrameHandler {
         correlation
       )
     }
+    if (hello.caller !== undefined) {
+      return this.#delegate(hello.caller, welcomeFrame(correlation, { version, member: identity.member }), correlation)
+    }
     if (hello.from < 1 || (hello.purpose !== Purpose.bulk && hello.purpose !== Purpose.beat)) {
       return this.close(RejectReason.malformed, `${description} for purpose ${hello.purpose}`, correlation)
     }
@@ -298,6 +306,20 @@ export class Incoming implements FrameHandler {
     if (hello.purpose === Purpose.bulk) this.#connection.frameBytesMax = this.#reception.limits.frameBytesMax
     this.#send(welcomeFrame(correlation, { version, member: identity.member }))
     this.#reception.welcome(this)
+  }
+
+  /** The mode `migrate` accepts plaintext links, but a stranger must not be able to name a principal on one. */
+  #delegate (caller: Caller, welcome: Uint8Array, correlation: number): void {
+    const { acceptClient } = this.#reception.host
+    const handle = acceptClient && this.#connection.delegate?.(caller)
+    if (handle === undefined) {
+      const reason = "this broker accepts another's console only if both have security.mode migrate or on"
+      return this.close(RejectReason.unavailable, reason, correlation)
+    }
+    this.#send(welcome)
+    this.#closed = true
+    this.#reception.leave(this)
+    acceptClient!(handle)
   }
 
   isReplacedBy ({ hello }: Incoming): boolean {

@@ -1,10 +1,19 @@
 /** The production {@link Transport}, on Node's sockets. Each thread has one. */
 import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
-import { channelOf, innerOf, type NodeSocket, openSocket, type ReadInto } from '../client-socket.ts'
+import type { Caller } from '../../security/caller.ts'
+import {
+  channelOf,
+  innerOf,
+  type NodeSocket,
+  openSocket,
+  type PreparedHandle,
+  type ReadInto
+} from '../client-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from '../frame-cutter.ts'
 import { FramePool } from '../frame-pool.ts'
 import { Listener } from '../listener.ts'
+import { SocketHandover } from '../socket-handover.ts'
 import { headerBytes, openingBytesMax } from './frames.ts'
 import type { LinkSecurity } from './link-security.ts'
 import type { FrameConnection, FrameHandler, ListenAt, Transport, TransportListener } from './transport.ts'
@@ -95,6 +104,8 @@ class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
   #socket!: NodeSocket
+  /** Set for an incoming connection that is as secure as the links are meant to be. */
+  #handover: SocketHandover | undefined
   /** Set during the TLS handshake of an outgoing connection, unless this side abandons the connection. */
   #afterFailedHandshake: (() => void) | undefined
   readonly #cutter: FrameCutter
@@ -125,9 +136,19 @@ class SocketConnection implements FrameConnection, CutterOwner {
   }
 
   accept (handle: unknown, security: LinkSecurity | undefined): void {
-    this.#take(openSocket(handle, this.#onread))
-    if (!channelOf(handle).isTls) this.#reportPlaintext(security)
+    const { isTls } = channelOf(handle)
+    const handover = new SocketHandover(this.#onread)
+    if (isTls || security === undefined) this.#handover = handover
+    this.#take(openSocket(handle, handover))
+    if (!isTls) this.#reportPlaintext(security)
     this.#socket.resume()
+  }
+
+  delegate (caller: Caller): PreparedHandle | undefined {
+    if (this.#handover === undefined) return undefined
+    // A client may be slow to read, and its connection has its own limits.
+    const isTls = 'encrypted' in innerOf(this.#socket).setTimeout(0)
+    return this.#handover.handleOf(this.#socket, { isTls, delegated: caller })
   }
 
   /** @param security  set if TLS was tried first */

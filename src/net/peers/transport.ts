@@ -7,6 +7,8 @@
  * are still valid.
  */
 import type { HostPort } from '../../base/address.ts'
+import type { Caller } from '../../security/caller.ts'
+import type { PreparedHandle } from '../client-socket.ts'
 
 /** Receives the events of one connection. */
 export interface FrameHandler {
@@ -45,6 +47,11 @@ export interface FrameConnection {
   end(reason: string): void
   /** Drops the connection at once. */
   destroy(reason: string): void
+  /**
+   * Returns a handle with which another protocol continues an incoming connection, or undefined if the connection is
+   * plaintext although the links use TLS. The handle must be opened before {@link FrameHandler.frame} returns.
+   */
+  delegate?(caller: Caller): PreparedHandle | undefined
 }
 
 export interface ListenAt extends HostPort {

@@ -127,8 +127,12 @@ export class SaslLogin implements SessionLogin {
     return { expiresAt: this.#expiresAt, epoch: this.#parts.logins.epochOf(this.#session.caller) }
   }
 
-  closed (): void {
+  endDeadline (): void {
     this.#leaveStrangers?.()
+  }
+
+  closed (): void {
+    this.endDeadline()
     this.#cleanups.dispose()
   }
 

@@ -1,0 +1,62 @@
+/** Keeps the clients of each caller between requests, so that a page that refreshes itself does not reconnect. */
+import { Cluster } from '../client/cluster/cluster.ts'
+import { ClientSecurity } from '../client/security/client-security.ts'
+import { securityOf } from '../client/security/security-options.ts'
+import type { Delegation, LocalSocket } from '../security/delegation.ts'
+import { dial } from './dial.ts'
+import { type Clients, clientsOn } from './door.ts'
+
+const idleCountMax = 64
+const idleMsMax = 60_000
+/** Shorter than the SDK's default, because a person is waiting, and proxies give up after a minute. */
+const timeoutMs = 15_000
+const responseTimeoutMs = 10_000
+
+interface Entry {
+  readonly clients: Clients
+  users: number
+  expiry?: NodeJS.Timeout
+}
+
+export class ClientCache {
+  readonly #entries = new Map<string, Entry>()
+  /** The keys of the entries without a user, oldest first. */
+  readonly #idle = new Set<string>()
+  /** The socket of the thread that sent the latest request. An earlier thread may have been replaced. */
+  #dialAt: LocalSocket | undefined
+
+  /** Returns the caller's clients, which stay open at least until `signal` is aborted. */
+  lend (delegation: Delegation, signal: AbortSignal): Clients {
+    this.#dialAt = delegation.dialAt
+    const key = JSON.stringify(delegation.caller)
+    const entry = this.#entries.get(key) ?? { clients: this.#open(delegation), users: 0 }
+    this.#entries.set(key, entry)
+    this.#idle.delete(key)
+    clearTimeout(entry.expiry)
+    entry.users++
+    signal.addEventListener('abort', () => {
+      if (--entry.users > 0) return
+      entry.expiry = setTimeout(() => this.#close(key), idleMsMax).unref()
+      if (this.#idle.add(key).size > idleCountMax) this.#close(this.#idle.values().next().value!)
+    })
+    return entry.clients
+  }
+
+  #open ({ caller, broker: { host, port } }: Delegation): Clients {
+    const security = new ClientSecurity(
+      securityOf({}),
+      responseTimeoutMs,
+      async to => await dial(this.#dialAt!, caller, to)
+    )
+    const options = { brokers: [{ host, port }], timeoutMs, responseTimeoutMs, clientId: 'ringmq-console' }
+    return clientsOn(new Cluster(options, security))
+  }
+
+  #close (key: string): void {
+    const { clients: { client, cluster }, expiry } = this.#entries.get(key)!
+    clearTimeout(expiry)
+    this.#entries.delete(key)
+    this.#idle.delete(key)
+    client.close({ timeout: timeoutMs }).catch(() => {}).finally(() => cluster.close())
+  }
+}

@@ -1,0 +1,115 @@
+/** The HTTP server of the console's process. Its clients are the broker's threads, which have done the login. */
+import http from 'node:http'
+import type { Socket } from 'node:net'
+import { getRequestListener } from '@hono/node-server'
+import type { Hono } from 'hono'
+import { isSameKey } from '../sasl/scram-keys.ts'
+import { delegationHeader, keyHeader, readDelegation } from '../security/delegation.ts'
+import { ClientCache } from './client-cache.ts'
+import type { Door, DoorEnv } from './door.ts'
+import { RequestSlots } from './request-slots.ts'
+
+/** The memory for the bodies of all open requests. Short bodies do not count, so that uploads cannot block them. */
+const bodyBytesMax = 64 * 1024 * 1024
+const shortBodyBytes = 64 * 1024
+/** The time in which a new connection must show the key. */
+const keyMsMax = 10_000
+/** A thread accepts headers of 8 KiB, and adds its own. */
+const headerBytesMax = 64 * 1024
+
+export interface Apps {
+  readonly api: Pick<Hono<DoorEnv>, 'fetch'>
+  readonly pages: Pick<Hono, 'fetch'>
+}
+
+export class ConsoleServer {
+  readonly #key: Buffer
+  readonly #server: http.Server
+  readonly #clients = new ClientCache()
+  readonly #slots = new RequestSlots()
+  readonly #doors = new WeakMap<object, Door>()
+  readonly #dispatch: ReturnType<typeof getRequestListener>
+  #bodyBytes = 0
+
+  constructor ({ api, pages }: Apps, key: string) {
+    this.#key = Buffer.from(key)
+    // The door selects the app, because the thread and the router may read a path such as /ui/../api differently.
+    this.#dispatch = getRequestListener(async (request, { incoming }) => {
+      const door = this.#doors.get(incoming)
+      return await (door === undefined ? pages.fetch(request) : api.fetch(request, { door }))
+    })
+    this.#server = http.createServer({ maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 }, (request, response) => {
+      this.#serve(request, response).catch(() => response.destroy())
+    })
+  }
+
+  accept (socket: Socket): void {
+    this.#server.emit('connection', socket.setTimeout(keyMsMax))
+  }
+
+  async #serve (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+    const { [keyHeader]: key, [delegationHeader]: header } = request.headers
+    if (!isSameKey(Buffer.from(String(key)), this.#key)) {
+      request.socket.destroy()
+      return
+    }
+    request.socket.setTimeout(0)
+    const ended = new AbortController()
+    const { signal } = ended
+    response.once('close', () => ended.abort())
+    const delegation = header === undefined ? undefined : readDelegation(String(header))
+    const refusal = this.#slots.take(delegation?.caller, mayWait(request), signal)
+    const body = await this.#readBody(request, refusal === undefined, signal)
+    if (signal.aborted) return
+    if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
+    if (delegation !== undefined) {
+      const { caller, hasCookie, broker: { nodeId, clusterId } } = delegation
+      this.#doors.set(request, {
+        ...this.#clients.lend(delegation, signal),
+        caller,
+        hasCookie,
+        nodeId,
+        clusterId,
+        signal
+      })
+    }
+    await this.#dispatch(Object.assign(request, { rawBody: body }), response)
+  }
+
+  /**
+   * Reads the whole body, so that no route acts on a part of one. A refused body is read too, because the thread would
+   * miss a response while it is still sending.
+   * @returns undefined if the body is not wanted, or there is no memory for it
+   */
+  async #readBody (request: http.IncomingMessage, isWanted: boolean, signal: AbortSignal): Promise<Buffer | undefined> {
+    let chunks: Buffer[] | undefined = isWanted ? [] : undefined
+    let bytes = 0
+    let counted = 0
+    const release = (): void => {
+      this.#bodyBytes -= counted
+      counted = 0
+      chunks = undefined
+    }
+    signal.addEventListener('abort', release)
+    for await (const chunk of request as AsyncIterable<Buffer>) {
+      bytes += chunk.length
+      chunks?.push(chunk)
+      if (chunks === undefined || bytes <= shortBodyBytes) continue
+      counted += chunk.length
+      this.#bodyBytes += chunk.length
+      if (this.#bodyBytes > bodyBytesMax) release()
+    }
+    return chunks && Buffer.concat(chunks.splice(0))
+  }
+}
+
+/** Whether the request is a long poll or a stream. */
+function mayWait (request: http.IncomingMessage): boolean {
+  const url = URL.parse(request.url!, 'http://localhost')
+  return url !== null && (url.searchParams.has('wait') || /\/messages\/(tail|export)$/.test(url.pathname))
+}
+
+function refuse (response: http.ServerResponse, detail: string): void {
+  response.writeHead(429, { 'content-type': 'application/problem+json', 'retry-after': '1' })
+  response.end(`${JSON.stringify({ type: 'about:blank', title: http.STATUS_CODES[429], status: 429, detail })}\n`)
+}

@@ -1,0 +1,56 @@
+/** Keeps other web sites from using the console through a visitor's browser. Programs send none of these headers. */
+import type { IncomingHttpHeaders } from 'node:http'
+import { isIP } from 'node:net'
+import type { Problem } from '../problem.ts'
+
+const shownLengthMax = 300
+
+/**
+ * Refuses a request that a page of another origin has caused, which stops cross-site request forgery.
+ * @param listed  the setting `http.hosts`
+ */
+export function originProblem (
+  headers: IncomingHttpHeaders,
+  isTls: boolean,
+  listed: readonly string[]
+): Problem | undefined {
+  const { origin, host = '', 'sec-fetch-site': site, 'sec-fetch-dest': destination } = headers
+  if (origin === undefined) {
+    // Browsers send no origin for images, scripts and frames. A link from another site is harmless.
+    const isEmbedded = (site === 'cross-site' || site === 'same-site') && destination !== 'document'
+    return isEmbedded ? { status: 403, detail: 'pages of other sites cannot embed the console or its API' } : undefined
+  }
+  const url = URL.parse(origin)
+  if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {
+    return { status: 403, detail: 'the request comes from a page without an HTTP origin' }
+  }
+  const isOriginOf = (name: string): boolean => URL.parse(`${url.protocol}//${name}`)?.origin === origin
+  if (listed.some(isOriginOf) || (isOriginOf(host) && (url.protocol === 'https:' || !isTls))) return undefined
+  return {
+    status: 403,
+    detail: `the request comes from a page of another origin; if ${url.host.slice(0, shownLengthMax)} is a proxy ` +
+      "in front of this broker, add it to the broker's setting http.hosts"
+  }
+}
+
+/**
+ * Refuses a host name that a stranger could control. Its DNS record could point to this broker after a page has loaded,
+ * and the browser would then take the broker for the page's own origin.
+ * @param known  the broker's advertised names, and the setting `http.hosts`
+ */
+export function hostProblem ({ host }: IncomingHttpHeaders, known: readonly string[]): Problem | undefined {
+  // Only HTTP/1.0 allows a request without a host, and browsers never send one.
+  if (host === undefined) return undefined
+  const name = nameOf(host)
+  if (name === undefined) return { status: 400, detail: 'the header Host is not a host name or an IP address' }
+  const isLocal = name.startsWith('[') || isIP(name) !== 0 || !name.includes('.') || name.endsWith('.localhost')
+  if (isLocal || known.some(other => nameOf(other) === name)) return undefined
+  return {
+    status: 421,
+    detail: `without a login, the console is not served under the name ${name.slice(0, shownLengthMax)}; ` +
+      "use the broker's IP address, or add the name to its setting http.hosts"
+  }
+}
+
+const nameOf = (host: string): string | undefined =>
+  /[@/\\?#]/.test(host) ? undefined : URL.parse(`http://${host}`)?.hostname

@@ -1,0 +1,164 @@
+/**
+ * Decides on a thread which requests reach the console's process, and as whom. No body is read before that, except the
+ * login form's. This module is loaded with the first request for `/ui` or `/api`.
+ */
+import { formatAddress } from '../../../base/address.ts'
+import { consoleLevel } from '../../../base/versions.ts'
+import { anonymousCaller, originOf } from '../../../security/caller.ts'
+import type { Delegation, LocalSocket } from '../../../security/delegation.ts'
+import type { MetadataCache } from '../../gateway/metadata-cache.ts'
+import type { HttpExchange } from '../connection-stream.ts'
+import { type Problem, respondWithProblem } from '../problem.ts'
+import { hostProblem, originProblem } from './browser-safety.ts'
+import type { ConsoleLogins, Login } from './console-logins.ts'
+import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
+
+/** Large enough for a token with many groups. */
+const formBytesMax = 64 * 1024
+const loginPath = '/api/v1/login'
+const logoutPath = '/api/v1/logout'
+
+export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> {
+  /** The socket that leads to the console's process. */
+  readonly socket: LocalSocket
+  /** The setting `http.hosts`. */
+  readonly hosts: readonly string[]
+  readonly metadata: Pick<MetadataCache, 'cluster'>
+  /** Undefined if security is off. */
+  readonly logins: ConsoleLogins | undefined
+}
+
+export class ConsoleGate {
+  readonly #parts: ConsoleGateParts
+  readonly #forwarder: Forwarder
+
+  constructor (parts: ConsoleGateParts) {
+    this.#parts = parts
+    this.#forwarder = new Forwarder(parts.socket)
+  }
+
+  async serve (exchange: HttpExchange): Promise<void> {
+    const problem = this.#check(exchange) ?? await this.#route(exchange)
+    if (problem !== undefined) respondWithProblem(exchange, problem)
+  }
+
+  close (): void {
+    this.#forwarder.close()
+  }
+
+  #check (
+    { request: { headers }, stream: { client: { connection, listener, admit } } }: HttpExchange
+  ): Problem | undefined {
+    const { featureLevel } = this.#parts.metadata.cluster
+    const { isTls } = connection.channel
+    if (listener.tls === 'required' && !isTls) {
+      return { status: 403, detail: 'this port serves only /health without TLS; use https' }
+    }
+    if (admit === undefined) {
+      return { status: 503, detail: 'the broker has too many connections; its log names the limit' }
+    }
+    if (featureLevel < consoleLevel) {
+      return {
+        status: 503,
+        detail: `the console needs feature level ${consoleLevel}, and the cluster is at ${featureLevel}; ` +
+          'it rises when every broker runs this version'
+      }
+    }
+    if ((headers['transfer-encoding']?.toLowerCase() ?? 'chunked') !== 'chunked') {
+      return { status: 400, detail: 'the only supported Transfer-Encoding is chunked' }
+    }
+    if (Number(headers['content-length']) > bodyBytesMax) return tooLarge(bodyBytesMax)
+    return originProblem(headers, isTls, this.#parts.hosts)
+  }
+
+  async #route (exchange: HttpExchange): Promise<Problem | undefined> {
+    const { path } = exchange
+    if (!path.startsWith('/api')) return this.#serveFile(exchange)
+    return await (path === loginPath || path === logoutPath ? this.#serveForm(exchange) : this.#serveApi(exchange))
+  }
+
+  /** The files are public, because they contain the login form. */
+  #serveFile (exchange: HttpExchange): Problem | undefined {
+    const { request: { method, headers }, response, stream: { client } } = exchange
+    if (method !== 'GET' && method !== 'HEAD') return notAllowed('GET, HEAD')
+    if (Number(headers['content-length']) > 0 || 'transfer-encoding' in headers) return tooLarge(0)
+    const problem = client.listener.login === 'none' ? this.#hostProblem(exchange) : undefined
+    if (problem !== undefined) return problem
+    // A client that has not logged in must not keep a connection.
+    response.setHeader('connection', 'close')
+    client.admit!(anonymousOf(exchange).caller)
+    if (exchange.path === '/') response.writeHead(302, { location: '/ui', 'content-length': 0 }).end()
+    else this.#forwarder.forward(exchange, undefined)
+    return undefined
+  }
+
+  async #serveForm (exchange: HttpExchange): Promise<Problem | undefined> {
+    const { request, response, path, stream } = exchange
+    const { logins } = this.#parts
+    if (request.method !== 'POST') return notAllowed('POST')
+    if (path === loginPath && (logins === undefined || stream.client.listener.login === 'none')) {
+      return { status: 400, detail: 'this listener has no login' }
+    }
+    const text = await readForm(exchange)
+    if (text === undefined) return tooLarge(formBytesMax)
+    const cookie = path === loginPath ? await logins!.logIn(exchange, fieldsOf(text)) : logins?.logOut(exchange) ?? []
+    if (typeof cookie === 'object' && 'status' in cookie) return cookie
+    response.writeHead(204, { 'set-cookie': cookie, 'cache-control': 'no-store', connection: 'close' }).end()
+    return undefined
+  }
+
+  async #serveApi (exchange: HttpExchange): Promise<Problem | undefined> {
+    const { response, stream } = exchange
+    const { logins, broker, dialAt } = this.#parts
+    const login = await logins?.identify(exchange) ?? anonymousOf(exchange)
+    if ('status' in login) return login
+    const { caller, hasCookie } = login
+    const isProven = caller.mechanism !== 'none' && caller.mechanism !== 'listener'
+    const problem = isProven ? undefined : this.#hostProblem(exchange)
+    if (problem !== undefined || stream.destroyed) return problem
+    stream.client.admit!(caller)
+    const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt })
+    if (logins !== undefined) {
+      response.once('close', logins.watch(login, () => fail({ status: 401, detail: 'the login has ended' })))
+    }
+    return undefined
+  }
+
+  #hostProblem ({ request }: HttpExchange): Problem | undefined {
+    const { metadata, hosts, broker } = this.#parts
+    const advertised = metadata.cluster.brokers.flatMap(other => [other, ...other.listeners ?? []])
+    return hostProblem(request.headers, [...hosts, ...[broker, ...advertised].map(formatAddress)])
+  }
+}
+
+const notAllowed = (allow: string): Problem => ({
+  status: 405,
+  detail: `this path takes only ${allow}`,
+  headers: { allow }
+})
+
+function anonymousOf ({ stream: { client: { connection, listener } } }: HttpExchange): Login {
+  return { caller: anonymousCaller(originOf(connection, listener.name)), hasCookie: false, expiresAtMs: Infinity }
+}
+
+/** Resolves to undefined if the form is too large, or the client has left. */
+async function readForm ({ request, response, expectsContinue }: HttpExchange): Promise<string | undefined> {
+  if (expectsContinue) response.writeContinue()
+  const chunks: Buffer[] = []
+  let bytes = 0
+  return await new Promise(resolve => {
+    request.on('data', (chunk: Buffer) => {
+      bytes += chunk.length
+      if (bytes > formBytesMax) resolve(undefined)
+      else chunks.push(chunk)
+    }).on('end', () => resolve(Buffer.concat(chunks).toString())).on('close', () => resolve(undefined))
+  })
+}
+
+function fieldsOf (text: string): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(text) as object }
+  } catch {
+    return {}
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Identifies the client of a request for the API, while security is not off: by its `Authorization` header, its cookie,
+ * its certificate or its listener, in this order.
+ */
+import { type Audit, insecureKinds } from '../../../security/audit.ts'
+import { adminPrincipal, type Caller, originOf } from '../../../security/caller.ts'
+import type { LoginResult, Logins } from '../../login/logins.ts'
+import type { HttpExchange } from '../connection-stream.ts'
+import { challenges, logInByHeader, type Scheme, schemesOf } from '../http-guard.ts'
+import type { Problem } from '../problem.ts'
+import { type CookieParts, Cookies } from './cookies.ts'
+
+/** How often an open request checks whether its login has expired, or its password has changed. */
+const recheckMs = 1000
+
+export interface Login {
+  readonly caller: Caller
+  readonly hasCookie: boolean
+  /** The wall-clock time at which the login ends, or Infinity. */
+  readonly expiresAtMs: number
+}
+
+export interface ConsoleLoginParts extends Omit<CookieParts, 'stampOf'> {
+  readonly logins: Logins
+  readonly audit: Audit
+}
+
+const formFields: Record<Scheme, string> = { basic: 'password', bearer: 'token' }
+const unavailable: Problem = { status: 503, detail: 'the broker cannot check credentials now; retry' }
+
+export class ConsoleLogins {
+  readonly #parts: ConsoleLoginParts
+  readonly #cookies: Cookies
+
+  constructor (parts: ConsoleLoginParts) {
+    this.#parts = parts
+    this.#cookies = new Cookies({ ...parts, stampOf: caller => parts.logins.stampOf(caller) })
+  }
+
+  async identify (exchange: HttpExchange): Promise<Login | Problem> {
+    const { logins, audit } = this.#parts
+    const { connection, listener } = exchange.stream.client
+    const { authorization, cookie } = exchange.request.headers
+    const implied = logins.identify(connection, listener)
+    const schemes = schemesOf(listener, implied)
+    let login: Login = { caller: implied, hasCookie: false, expiresAtMs: Infinity }
+    const result = await logInByHeader(logins, implied, schemes, authorization)
+    if (result === undefined) {
+      const known = this.#cookies.read(cookie, implied)
+      const isOffered = schemes.includes(known?.caller.mechanism === 'OAUTHBEARER' ? 'bearer' : 'basic')
+      if (known !== undefined && isOffered) login = { ...known, hasCookie: true }
+    } else if (result.kind === 'accepted') login = { ...result, hasCookie: false }
+    else return failureOf(exchange, result)
+
+    const { caller } = login
+    if (caller.mechanism === 'none' && (listener.login === 'required' || listener.http === 'logged-in')) {
+      return unauthorized(exchange, 'this request requires a login')
+    }
+    // A starting broker may still have users and ACLs that were deleted during its absence.
+    if (!logins.isReady && caller.principal !== adminPrincipal) return unavailable
+    for (const kind of insecureKinds(caller, listener)) audit.insecure({ kind, ...caller })()
+    return login
+  }
+
+  /** Checks the fields of the login form. @returns the value of `Set-Cookie` */
+  async logIn (exchange: HttpExchange, { user, password, token }: Record<string, unknown>): Promise<string | Problem> {
+    const { logins } = this.#parts
+    const { connection, listener } = exchange.stream.client
+    const origin = originOf(connection, listener.name)
+    const hasPassword = typeof user === 'string' && typeof password === 'string'
+    if (hasPassword === (typeof token === 'string')) {
+      return { status: 400, detail: 'the body must be {"user": "…", "password": "…"} or {"token": "…"}' }
+    }
+    const scheme = hasPassword ? 'basic' : 'bearer'
+    if (!schemesOf(listener, origin).includes(scheme)) {
+      return unauthorized(exchange, `this listener does not accept a ${formFields[scheme]}`)
+    }
+    const result = hasPassword
+      ? await logins.byPassword(origin, { user, password })
+      : await logins.byToken(origin, token as string)
+    return result.kind === 'accepted' ? this.#cookies.issue(result, isSecure(exchange)) : failureOf(exchange, result)
+  }
+
+  /** Returns the values of `Set-Cookie`. */
+  logOut (exchange: HttpExchange): string[] {
+    return this.#cookies.removals(isSecure(exchange))
+  }
+
+  /** Calls `end` when the login expires or is withdrawn, until the returned function is called. */
+  watch ({ caller, expiresAtMs }: Login, end: () => void): () => void {
+    const { logins, wallMs } = this.#parts
+    const stamp = logins.stampOf(caller)
+    const unwatch = logins.watch(caller, end)
+    const timer = setInterval(() => {
+      if (wallMs() >= expiresAtMs || logins.stampOf(caller) !== stamp) end()
+    }, recheckMs)
+    return () => {
+      unwatch()
+      clearInterval(timer)
+    }
+  }
+}
+
+/** Behind a proxy that ends TLS, only the origin tells what the browser sees. */
+function isSecure ({ request, stream }: HttpExchange): boolean {
+  return request.headers.origin?.startsWith('https:') ?? stream.client.connection.channel.isTls
+}
+
+function failureOf (exchange: HttpExchange, { kind }: LoginResult): Problem {
+  return kind === 'rejected' ? unauthorized(exchange, 'the credentials are not valid') : unavailable
+}
+
+function unauthorized ({ request, stream: { client: { connection, listener } } }: HttpExchange, text: string): Problem {
+  const schemes = schemesOf(listener, connection.channel)
+  const remedy = schemes.length > 0
+    ? ''
+    : listener.certificate
+    ? '; use a client certificate'
+    : '; passwords need https, or "plain" in the auth of a listener behind a proxy that ends TLS'
+  // A challenge would make the browser open its own dialog over the page's form.
+  const isPage = request.headers['x-requested-with'] !== undefined
+  return {
+    status: 401,
+    detail: text + remedy,
+    headers: isPage || schemes.length === 0 ? {} : { 'www-authenticate': schemes.map(scheme => challenges[scheme]) },
+    members: { logins: schemes.map(scheme => formFields[scheme]) }
+  }
+}

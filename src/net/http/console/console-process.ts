@@ -1,0 +1,139 @@
+/**
+ * Starts the console's process for the first connection, and ends it when it is idle. This runs on the main thread.
+ *
+ * The main thread owns the listening socket and passes each connection to the process, so a connection never finds the
+ * socket closed or taken by another program. Only the main thread ends an idle process, and only if no connection is on
+ * its way to it.
+ */
+import type { ChildProcess } from 'node:child_process'
+import type net from 'node:net'
+import type { Logger } from '../../../base/logging/logger.ts'
+import type { ConsoleNews, ConsoleStart, LocalSocket } from '../../../security/delegation.ts'
+import { listenLocally } from './local-socket.ts'
+
+export const consoleLimits = {
+  /** The time without a connection after which the process ends. */
+  idleMs: 5 * 60_000,
+  startMsMax: 60_000,
+  /** After a failed start, connections are refused for this long, so that clients cannot cause a storm of starts. */
+  pauseMs: 1000,
+  /** The most connections that wait for the process to take them. */
+  waitingMax: 512
+}
+
+const nodeFlags = ['--max-old-space-size=384', '--max-semi-space-size=8', '--v8-pool-size=1']
+
+export interface ConsoleProcessOptions {
+  readonly socket: LocalSocket
+  /** The module that the process runs. */
+  readonly entry: URL
+  readonly logger: Pick<Logger, 'info' | 'warn'>
+  readonly limits?: typeof consoleLimits
+}
+
+interface Run {
+  readonly child: ChildProcess
+  readonly exited: Promise<void>
+  /** The connections that the process has not taken yet. */
+  readonly waiting: Set<net.Socket>
+  isReady: boolean
+  /** The number of connections so far. */
+  connections: number
+}
+
+export class ConsoleProcess {
+  readonly #options: Required<ConsoleProcessOptions>
+  #server: net.Server | undefined
+  #run: Run | undefined
+  #isPaused = false
+
+  constructor (options: ConsoleProcessOptions) {
+    this.#options = { limits: consoleLimits, ...options }
+  }
+
+  /** A failure is only logged, because the broker is of use without its console. */
+  async listen (): Promise<void> {
+    try {
+      this.#server = await listenLocally(this.#options.socket, socket => this.#accept(socket))
+    } catch (error) {
+      this.#options.logger.warn({ reason: (error as Error).message }, 'the console is unavailable: no local socket')
+    }
+  }
+
+  async close (): Promise<void> {
+    this.#server?.close()
+    const run = this.#run
+    this.#end()
+    await run?.exited
+  }
+
+  #accept (socket: net.Socket): void {
+    socket.on('error', () => {})
+    const run = this.#isPaused ? undefined : this.#run ??= this.#start()
+    if (run === undefined || run.waiting.size >= this.#options.limits.waitingMax) {
+      socket.destroy()
+      return
+    }
+    run.connections++
+    run.waiting.add(socket)
+    if (run.isReady) pass(run, socket)
+  }
+
+  #start (): Run | undefined {
+    const { socket: { key }, entry, logger, limits } = this.#options
+    let child: ChildProcess
+    try {
+      // Loaded here, so that a broker whose console is unused does not pay for the module.
+      child = process.getBuiltinModule('node:child_process')
+        .fork(entry, [], { execArgv: nodeFlags, stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+    } catch (error) {
+      this.#failed((error as Error).message)
+      return undefined
+    }
+    const { promise: exited, resolve } = Promise.withResolvers<void>()
+    const run: Run = { child, exited, waiting: new Set(), isReady: false, connections: 0 }
+    const late = setTimeout(() => onEnd(`it did not start within ${limits.startMsMax} ms`), limits.startMsMax)
+    const onEnd = (reason: string): void => {
+      clearTimeout(late)
+      for (const socket of run.waiting) socket.destroy()
+      resolve()
+      if (this.#run !== run) return
+      this.#end()
+      if (!run.isReady) this.#failed(reason)
+      else logger.warn({ reason }, "the console's process has ended; the next request starts a new one")
+    }
+    child.on('error', error => onEnd(error.message)).on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`))
+    child.on('message', (news: ConsoleNews) => {
+      if (this.#run !== run) return
+      if (news.kind === 'idle') {
+        if (news.connections === run.connections) this.#end()
+        return
+      }
+      clearTimeout(late)
+      run.isReady = true
+      logger.info({ consolePid: child.pid }, "the console's process has started")
+      child.send({ key, idleMs: limits.idleMs } satisfies ConsoleStart)
+      for (const socket of run.waiting) pass(run, socket)
+    })
+    return run
+  }
+
+  /** The process stores nothing, so it needs no time to stop. */
+  #end (): void {
+    this.#run?.child.kill('SIGKILL')
+    this.#run = undefined
+  }
+
+  #failed (reason: string): void {
+    this.#options.logger.warn({ reason }, "the console's process could not start")
+    this.#isPaused = true
+    setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
+  }
+}
+
+function pass ({ child, waiting }: Run, socket: net.Socket): void {
+  child.send('connection', socket, error => {
+    waiting.delete(socket)
+    if (error !== null) socket.destroy()
+  })
+}

@@ -1,0 +1,92 @@
+/** The local socket on which a thread takes the console's Kafka connections, or tells it the way to another broker. */
+import type net from 'node:net'
+import type { HostPort } from '../../../base/address.ts'
+import { isSameKey } from '../../../sasl/scram-keys.ts'
+import type { Caller } from '../../../security/caller.ts'
+import { dialFrame, type DialRequest, type DialResponse, type LocalSocket } from '../../../security/delegation.ts'
+import { type PreparedHandle, tcpSocket } from '../../client-socket.ts'
+import { SocketHandover } from '../../socket-handover.ts'
+import { listenLocally, newLocalSocket } from './local-socket.ts'
+
+const requestBytesMax = 16 * 1024
+const requestMsMax = 10_000
+/** The most connections that have not sent their request yet. */
+const openingMax = 256
+
+export interface DialTargets {
+  /** Decides how the caller reaches the broker with this address. */
+  route(to: HostPort, caller: Caller): DialResponse
+  /** Serves a connection to this broker as a Kafka client. */
+  accept(handle: PreparedHandle): void
+}
+
+export class DialPort {
+  readonly socket: LocalSocket = newLocalSocket()
+  readonly #targets: DialTargets
+  readonly #opening = new Set<net.Socket>()
+  #server: net.Server | undefined
+
+  constructor (targets: DialTargets) {
+    this.#targets = targets
+  }
+
+  async listen (): Promise<void> {
+    this.#server = await listenLocally(this.socket, socket => this.#accept(socket))
+  }
+
+  close (): void {
+    this.#server?.close()
+    for (const socket of this.#opening) socket.destroy()
+  }
+
+  #accept (accepted: net.Socket): void {
+    // The oldest gives way, because the console sends its request at once.
+    if (this.#opening.size >= openingMax) this.#opening.values().next().value!.destroy()
+    const bytes = Buffer.allocUnsafeSlow(requestBytesMax)
+    let filled = 0
+    const handover = new SocketHandover({
+      buffer: () => bytes.subarray(filled),
+      callback: count => {
+        filled += count
+        if (filled === bytes.length) socket.destroy()
+        else if (filled >= 4 && filled >= 4 + bytes.readUInt32BE(0)) {
+          leave()
+          this.#respond(socket, handover, bytes.toString('utf8', 4, filled))
+        }
+        return !socket.destroyed
+      }
+    })
+    const holder = accepted as unknown as { _handle: unknown }
+    const socket = tcpSocket(holder._handle, handover)
+    // The handle has moved to the new socket; the accepted one must not close it.
+    holder._handle = null
+    const late = setTimeout(() => socket.destroy(), requestMsMax).unref()
+    const leave = (): void => {
+      clearTimeout(late)
+      this.#opening.delete(socket)
+    }
+    this.#opening.add(socket.on('error', () => {}).on('close', leave).resume())
+  }
+
+  #respond (socket: net.Socket, handover: SocketHandover, text: string): void {
+    const request = this.#read(text)
+    if (request === undefined) {
+      socket.destroy()
+      return
+    }
+    const response = this.#targets.route(request.to, request.caller)
+    socket.write(dialFrame(response))
+    if (response.kind !== 'connected') socket.pause().destroySoon()
+    else this.#targets.accept(handover.handleOf(socket, { isTls: false, delegated: request.caller }))
+  }
+
+  /** Returns undefined unless the request has the key. */
+  #read (text: string): DialRequest | undefined {
+    try {
+      const request = JSON.parse(text) as DialRequest
+      return isSameKey(Buffer.from(String(request.key)), Buffer.from(this.socket.key)) ? request : undefined
+    } catch {
+      return undefined
+    }
+  }
+}

@@ -1,0 +1,39 @@
+/** The errors with which a thread itself responds to requests for the console, in the form of RFC 9457. */
+import type { HttpExchange } from './connection-stream.ts'
+
+/** The time in which a client can finish sending an unwanted body. An earlier close may hide the response. */
+const lingerMs = 2000
+
+export interface Problem {
+  readonly status: number
+  /** The cause and the remedy. */
+  readonly detail: string
+  readonly headers?: Readonly<Record<string, string | readonly string[]>>
+  /** Further members of the response's body. */
+  readonly members?: object
+}
+
+/** Responds, and ends the connection. */
+export function respondWithProblem ({ request, response, stream }: HttpExchange, problem: Problem): void {
+  const { status, detail, headers = {}, members } = problem
+  if (response.destroyed) return
+  if (response.headersSent) {
+    response.destroy()
+    return
+  }
+  const title = process.getBuiltinModule('node:http').STATUS_CODES[status]
+  const text = `${JSON.stringify({ type: 'about:blank', title, status, detail, ...members })}\n`
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value)
+  response.writeHead(status, {
+    'content-type': 'application/problem+json',
+    'content-length': Buffer.byteLength(text),
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    connection: 'close'
+  })
+  response.write(text)
+  stream.limit(lingerMs, '')
+  if (request.complete) response.end()
+  else request.once('end', () => response.end())
+  request.unpipe().resume()
+}
