@@ -324,9 +324,14 @@ export class Connection implements CutterOwner {
     return this.#cutter.begunBytes < (this.#frameMs - frameGraceMs) / 1000 * frameBytesPerSecondMin
   }
 
+  /** The numbers of bytes that {@link takeTraffic} would return. */
+  get latestTraffic (): { read: number, written: number } {
+    return { read: this.#bytesRead, written: this.#bytesWritten }
+  }
+
   /** Returns the numbers of bytes read and written since the last call. */
   takeTraffic (): { read: number, written: number } {
-    const traffic = { read: this.#bytesRead, written: this.#bytesWritten }
+    const traffic = this.latestTraffic
     this.#bytesRead = 0
     this.#bytesWritten = 0
     return traffic

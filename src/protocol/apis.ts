@@ -8,6 +8,7 @@ import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
 import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
+import { closeConnection } from './apis/close-connection.ts'
 import { clusterStatus } from './apis/cluster-status.ts'
 import { createAcls } from './apis/create-acls.ts'
 import { createPartitions } from './apis/create-partitions.ts'
@@ -53,7 +54,9 @@ import { jobReserve } from './apis/job-reserve.ts'
 import { jobTubes } from './apis/job-tubes.ts'
 import { joinGroup } from './apis/join-group.ts'
 import { leaveGroup } from './apis/leave-group.ts'
+import { listAudit } from './apis/list-audit.ts'
 import { listConfigResources } from './apis/list-config-resources.ts'
+import { listConnections } from './apis/list-connections.ts'
 import { listGroups } from './apis/list-groups.ts'
 import { listOffsets } from './apis/list-offsets.ts'
 import { listPartitionReassignments } from './apis/list-partition-reassignments.ts'
@@ -65,6 +68,7 @@ import { offsetFetch } from './apis/offset-fetch.ts'
 import { offsetForLeaderEpoch } from './apis/offset-for-leader-epoch.ts'
 import { orderedProduce } from './apis/ordered-produce.ts'
 import { orderedSlots } from './apis/ordered-slots.ts'
+import { ownAcls } from './apis/own-acls.ts'
 import { produce } from './apis/produce.ts'
 import { saslAuthenticate } from './apis/sasl-authenticate.ts'
 import { saslHandshake } from './apis/sasl-handshake.ts'
@@ -146,6 +150,10 @@ export const apis = {
   jobFinish,
   jobFind,
   jobTubes,
+  listConnections,
+  closeConnection,
+  listAudit,
+  ownAcls,
   whoAmI,
   clusterStatus,
   drainBroker,

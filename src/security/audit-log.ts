@@ -18,6 +18,8 @@ export const distinctMax = 1000
 const distinctPerClient = 10
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512
+/** The lines that stay in memory for the console. Each event has its own, so that logins cannot displace changes. */
+const recentMax = 500
 
 export interface AuditLogOptions {
   /** The fields that name the broker and the thread in each line. */
@@ -47,6 +49,8 @@ export class AuditLog implements Audit {
     denials: new Repeats(),
     failedChanges: new Repeats()
   }
+  /** The newest lines by event, oldest first. */
+  readonly #recent = new Map<string, string[]>()
   /** The events that were lost in the current period. */
   #lost = 0
 
@@ -101,6 +105,10 @@ export class AuditLog implements Audit {
     return this.#findings.list()
   }
 
+  recent (event: string | null): string[] {
+    return (event === null ? [...this.#recent.values()] : [this.#recent.get(event) ?? []]).flat()
+  }
+
   /** Counts events that will not be in the log. */
   lose (count: number): void {
     this.#lost += count
@@ -134,9 +142,13 @@ export class AuditLog implements Audit {
     }
   }
 
-  #line (fields: object): string {
+  #line (fields: Readonly<Record<string, string | number | undefined>>): string {
     const { wallMs, source } = this.#options
-    return `${JSON.stringify({ time: new Date(wallMs()).toISOString(), ...source, ...fields })}\n`
+    const line = JSON.stringify({ time: new Date(wallMs()).toISOString(), ...source, ...fields })
+    const recent = this.#recent.get(String(fields.event)) ?? []
+    this.#recent.set(String(fields.event), recent)
+    if (recent.push(line) > recentMax) recent.shift()
+    return `${line}\n`
   }
 }
 

@@ -87,6 +87,8 @@ export interface Audit {
    */
   insecure(connection: InsecureConnection): () => void
   findings(): Findings
+  /** Returns the newest lines of one event, or for null of all. Absent if no lines are kept. */
+  recent?(event: string | null): string[]
 }
 
 const ignore = (): void => {}

@@ -133,6 +133,13 @@ export class Authorizer {
     return { isAllowed: deciding !== denying, acl: deciding?.acl }
   }
 
+  /** Returns the ACLs that apply to the subject, on any resource. */
+  aclsOf (subject: Subject): Acl[] {
+    const host = hostOf(subject)
+    return this.#patternsOf(subject).flatMap(({ rules }) => [...rules.values()].flat())
+      .filter(rule => isFor(rule, host)).map(({ acl }) => acl)
+  }
+
   #isAnyAllowed (subject: Subject, operation: number, type: number): boolean {
     const host = hostOf(subject)
     for (const patterns of this.#patternsOf(subject)) {

@@ -4,7 +4,7 @@
  */
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import { insecureKinds } from '../../security/audit.ts'
-import { adminPrincipal } from '../../security/caller.ts'
+import { adminPrincipal, type Caller } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { Throttle } from '../gateway/throttle.ts'
@@ -17,6 +17,7 @@ interface AdmissionParts extends CommandRightsParts {
 }
 
 export interface Admission {
+  readonly caller: Caller
   readonly rights: CommandRights
   readonly throttle: Throttle | undefined
   /** Why the connection must be closed, or undefined if it is served. */
@@ -55,6 +56,7 @@ export function admit (
   rejection = typeof admitted === 'string' ? admitted : throttle?.logIn(caller.principal)
   const ends = insecureKinds(caller, listener).map(kind => audit.insecure({ kind, ...caller }))
   return {
+    caller,
     rights: new CommandRights(caller, parts),
     throttle,
     rejection,

@@ -9,12 +9,16 @@
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
+import { anonymousCaller, originOf } from '../../security/caller.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
+import type { ConnectedClient } from '../gateway/client-reports.ts'
+import type { Throttle } from '../gateway/throttle.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
+import { TrafficMeter } from '../traffic-meter.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { Admit } from './admission.ts'
 import { Backlog } from './input.ts'
@@ -57,6 +61,9 @@ export interface JobsServerParts {
   readonly admit?: Admit | undefined
 }
 
+/** What the list of connections shows of a session. */
+type Client = Pick<ConnectedClient, 'caller' | 'meter'> & { readonly throttle: Throttle | undefined }
+
 export class JobsServer implements ProtocolServer, SessionHost {
   readonly port: JobsPort
   readonly pool: FramePool
@@ -72,7 +79,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** Each flush writes a single buffer, so the joiner needs no memory. */
   readonly #joiner = new WriteJoiner(0)
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Map<Session, Client>()
   #next = 1
 
   constructor (options: JobsServerOptions, parts: JobsServerParts) {
@@ -106,7 +113,8 @@ export class JobsServer implements ProtocolServer, SessionHost {
       joiner: this.#joiner,
       sockets: this.#sockets
     }))
-    this.#sessions.add(session)
+    const caller = admission?.caller ?? anonymousCaller(originOf(session.connection, listener.name))
+    this.#sessions.set(session, { caller, throttle: admission?.throttle, meter: new TrafficMeter(this.port.now) })
     this.metrics.add(metrics.jobConnectionsOpened)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
     if (rejection !== undefined) session.connection.destroy(rejection)
@@ -118,9 +126,22 @@ export class JobsServer implements ProtocolServer, SessionHost {
     logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
   }
 
+  clients (): ConnectedClient[] {
+    return Array.from(this.#sessions, ([{ connection, openCommands }, { caller, throttle, meter }]) => ({
+      protocol: 'beanstalk',
+      connection,
+      meter,
+      caller,
+      clientId: null,
+      openedAtMs: meter.startedAtMs,
+      requestsInFlight: openCommands,
+      throttleMs: throttle?.remainingMs ?? 0
+    }))
+  }
+
   /** Applies changed ACLs to the reserves that are waiting. */
   checkRights (): void {
-    for (const session of this.#sessions) session.checkRights()
+    for (const session of this.#sessions.keys()) session.checkRights()
   }
 
   turnEnded (): void {
@@ -129,14 +150,17 @@ export class JobsServer implements ProtocolServer, SessionHost {
 
   /** Closes slow connections and resends the tube references. Must be called every few seconds. */
   sweep (elapsedMs: number): void {
-    for (const session of this.#sessions) session.sweep(elapsedMs)
+    for (const [session, { meter }] of this.#sessions) {
+      meter.add(session.connection.takeTraffic(), this.port.now)
+      session.sweep(elapsedMs)
+    }
     if (this.#sessions.size > 0) this.tubes.resend()
   }
 
   /** The number of commands in flight, without the reserves that wait for a job. */
   get openCommands (): number {
     let count = -this.metrics.at(metrics.jobWaits)
-    for (const session of this.#sessions) count += session.openCommands
+    for (const session of this.#sessions.keys()) count += session.openCommands
     return count
   }
 
@@ -154,7 +178,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
    */
   end (): boolean {
     const { size } = this.#sessions
-    for (const session of this.#sessions) session.end(stopReason)
+    for (const session of this.#sessions.keys()) session.end(stopReason)
     return size > 0
   }
 

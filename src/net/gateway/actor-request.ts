@@ -6,6 +6,7 @@ import type { PartitionRequest } from '../../actors/partition/messages.ts'
 import type { TransactionRequest, WriteMarkers } from '../../actors/transactions/messages.ts'
 import type { AskPartition } from '../../replica/link-messages.ts'
 import type { RequestBody } from '../../runtime/actor.ts'
+import type { ClientsRequest } from './client-reports.ts'
 import type { ReportSecurity } from './security-report.ts'
 
 export type ActorRequest = RequestBody<
@@ -16,5 +17,6 @@ export type ActorRequest = RequestBody<
   TransactionRequest |
   WriteMarkers |
   AskPartition |
+  ClientsRequest |
   ReportSecurity
 >

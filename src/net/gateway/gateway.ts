@@ -32,6 +32,7 @@ import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
 import type { Logins } from '../login/logins.ts'
 import type { ActorRequest } from './actor-request.ts'
+import { type ClientsReply, type ClientsRequest, type ConnectedClient, respondAboutClients } from './client-reports.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
@@ -81,6 +82,8 @@ export interface ProtocolServer {
   turnEnded?(): void
   /** Called when a topic is deleted, just before it is removed from this thread's metadata. */
   topicDeleted?(id: TopicId): void
+  /** Returns the open connections, for an administrator. */
+  clients?(): ConnectedClient[]
   /** Closes all connections, because the actor ends. */
   end(): void
 }
@@ -228,6 +231,11 @@ export class Gateway implements Actor {
       case 'report-security':
         this.#reportSecurity(message as ReportSecurity)
         break
+      case 'list-connections':
+      case 'close-connection':
+      case 'list-audit':
+        this.#respondAboutClients(message as ClientsRequest)
+        break
       case 'network-timer':
         ;(message as NetworkTimer).waiter.timeUp()
         break
@@ -264,6 +272,11 @@ export class Gateway implements Actor {
   #reportSecurity ({ replyTo, correlation }: ReportSecurity): void {
     const report = { appliedOffset: this.security?.appliedOffset ?? -1, ...this.audit.findings() }
     this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report })
+  }
+
+  #respondAboutClients (request: ClientsRequest): void {
+    const clients = (): ConnectedClient[] => this.#servers.flatMap(server => server.clients?.() ?? [])
+    this.#out.tell<ClientsReply>(request.replyTo, respondAboutClients(request, clients, this.audit, this.now))
   }
 
   // ---- requests

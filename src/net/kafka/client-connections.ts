@@ -174,7 +174,7 @@ export class ClientConnections {
     this.#sessions.delete(session)
     this.moves?.closed(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
-    this.#countTraffic(connection)
+    this.#countTraffic(session, now)
     logClosed(this.#warnings, connection, now, 'connection closed')
   }
 
@@ -196,8 +196,9 @@ export class ClientConnections {
 
   /** Closes the connections that are idle or that send a request too slowly. */
   sweep (now: number, elapsedMs: number): void {
-    for (const { connection } of this.#sessions) {
-      if (this.#countTraffic(connection) > 0) connection.lastActiveMs = now
+    for (const session of this.#sessions) {
+      const { connection } = session
+      if (this.#countTraffic(session, now) > 0) connection.lastActiveMs = now
       const idleMs = now - connection.lastActiveMs
       if (connection.midFrame && idleMs > midFrameMsMax) {
         connection.destroy(`no data arrived for ${midFrameMsMax} ms in the middle of a request`)
@@ -207,8 +208,9 @@ export class ClientConnections {
   }
 
   /** Adds the traffic since the last call to the metrics, and returns its total in bytes. */
-  #countTraffic (connection: Connection): number {
+  #countTraffic ({ connection, meter }: Session, now: number): number {
     const { read, written } = connection.takeTraffic()
+    meter.add({ read, written }, now)
     this.#parts.metrics.add(metrics.bytesIn, read)
     this.#parts.metrics.add(metrics.bytesOut, written)
     return read + written

@@ -22,6 +22,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
+import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
@@ -122,6 +123,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   sweep (elapsedMs: number): void {
     this.connections.sweep(this.gateway.now, elapsedMs)
+  }
+
+  clients (): ConnectedClient[] {
+    return Array.from(this.connections.sessions, session => session.describe())
   }
 
   end (): void {

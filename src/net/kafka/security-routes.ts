@@ -1,11 +1,16 @@
-/** The handlers of the APIs for users, ACLs, quotas and the security status. */
+/** The handlers of the APIs for users, ACLs, quotas, connections, the audit log and the security status. */
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/client-quotas.ts'
-import { handleExplainAccess, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
+import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/clients.ts'
+import { handleExplainAccess, handleOwnAcls, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
 import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/users.ts'
 
 export const securityRoutes = {
   whoAmI: handleWhoAmI,
+  ownAcls: handleOwnAcls,
+  listConnections: handleListConnections,
+  closeConnection: handleCloseConnection,
+  listAudit: handleListAudit,
   explainAccess: handleExplainAccess,
   securityStatus: handleSecurityStatus,
   describeAcls: handleDescribeAcls,

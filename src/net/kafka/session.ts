@@ -6,8 +6,10 @@ import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
 import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
+import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
+import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
@@ -64,6 +66,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
   /** The listener that accepted the connection. */
   readonly listener: ListenerConfig
+  /** Counts only the traffic on this thread. */
+  readonly meter: TrafficMeter
   readonly #host: SessionHost
   readonly #gateway: Gateway
   readonly #writer: Writer
@@ -91,6 +95,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether the client's subscription patterns skip internal topics, so that it fetches one only on purpose. */
   patternsSkipInternal = false
   hasFetchedInternal = false
+  #speaksHttp = false
   /**
    * Set if the client connected to this thread's own address. It is then redirected for partitions on other threads.
    */
@@ -113,6 +118,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.#gateway = gateway
     this.#writer = writer
     this.listener = listener
+    this.meter = new TrafficMeter(gateway.now)
     this.connection = open(this)
     this.caller = anonymousCaller(originOf(this.connection, listener.name))
   }
@@ -128,6 +134,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   }
 
   handleHttp (_connection: Connection, first: Uint8Array): void {
+    this.#speaksHttp = true
     this.#host.handleHttp(this, first)
   }
 
@@ -187,6 +194,23 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   get openExchanges (): number {
     return this.#exchanges.count
+  }
+
+  describe (): ConnectedClient {
+    const { connection, meter, caller, clientId, openedAt: openedAtMs, openExchanges: requestsInFlight } = this
+    const protocol = this.#speaksHttp ? 'http' : connection.channel.delegated === undefined ? 'kafka' : 'console'
+    const throttleMs = this.throttle?.remainingMs ?? 0
+    // Without security there is no login, which would take the caller from the channel.
+    return {
+      protocol,
+      connection,
+      meter,
+      caller: connection.channel.delegated ?? caller,
+      clientId,
+      openedAtMs,
+      requestsInFlight,
+      throttleMs
+    }
   }
 
   /** Returns the requests whose responses have not been sent. */

@@ -551,6 +551,36 @@ export const requests: readonly GoldenRequest[] = [
       274c 0000 00000012 0001 61 00 00`)
   },
   {
+    api: apis.listConnections,
+    version: 0,
+    correlationId: 21,
+    clientId: 'a',
+    message: { search: 'b', limit: 9 },
+    frame: frame(`
+      2746 0000 00000015 0001 61 00
+      02 62 00000009 00`)
+  },
+  {
+    api: apis.closeConnection,
+    version: 0,
+    correlationId: 21,
+    clientId: 'a',
+    message: { thread: 1, id: 'k2' },
+    frame: frame(`
+      2747 0000 00000015 0001 61 00
+      0001 03 6b32 00`)
+  },
+  {
+    api: apis.listAudit,
+    version: 0,
+    correlationId: 21,
+    clientId: 'a',
+    message: { event: null, search: 'b', limit: 9 },
+    frame: frame(`
+      2748 0000 00000015 0001 61 00
+      00 02 62 00000009 00`)
+  },
+  {
     api: apis.explainAccess,
     version: 0,
     correlationId: 21,
@@ -1425,6 +1455,77 @@ export const responses: readonly GoldenResponse[] = [
       02 03 6162
       02 02 6b 02 68 01 01 01 01 00000001 0000000000000002 0000000000000003 00
       0000000000000004 0000000000000005 00`)
+  },
+  {
+    api: apis.listConnections,
+    version: 0,
+    correlationId: 21,
+    message: {
+      errorCode: 0,
+      errorMessage: null,
+      total: 2,
+      connections: [{
+        thread: 1,
+        id: 'k2',
+        protocol: 'http',
+        principal: 'p',
+        mechanism: 'm',
+        address: 'a',
+        listener: 'l',
+        isTls: true,
+        clientId: null,
+        ageMs: 1,
+        idleMs: 2,
+        bytesIn: 3,
+        bytesOut: 4,
+        bytesInPerSecond: 5,
+        bytesOutPerSecond: 6,
+        requestsInFlight: 7,
+        throttleMs: 8
+      }]
+    },
+    frame: frame(`
+      00000015 00 00000000 0000 00 00000002 02
+      0001 03 6b32 05 68747470 02 70 02 6d 02 61 02 6c 01 00
+      0000000000000001 0000000000000002 0000000000000003 0000000000000004
+      0000000000000005 0000000000000006 00000007 00000008 00 00`)
+  },
+  {
+    api: apis.closeConnection,
+    version: 0,
+    correlationId: 21,
+    message: { errorCode: 91, errorMessage: 'e' },
+    frame: frame(`
+      00000015 00 00000000 005b 02 65 00`)
+  },
+  {
+    api: apis.listAudit,
+    version: 0,
+    correlationId: 21,
+    message: { errorCode: 0, errorMessage: null, lines: ['{}'] },
+    frame: frame(`
+      00000015 00 00000000 0000 00 02 03 7b7d 00`)
+  },
+  {
+    api: apis.ownAcls,
+    version: 0,
+    correlationId: 21,
+    message: {
+      errorCode: 0,
+      acls: [{
+        resourceType: 2,
+        resourceName: 't',
+        patternType: 3,
+        principal: 'p',
+        host: '*',
+        operation: 4,
+        permissionType: 3
+      }],
+      omitted: 1
+    },
+    frame: frame(`
+      00000015 00 00000000 0000
+      02 02 02 74 03 02 70 02 2a 04 03 00 00000001 00`)
   },
   {
     api: apis.whoAmI,

@@ -128,6 +128,10 @@ const clusterCases = [
   ...casesOf('drainBroker', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, drain: true }) }
   }),
+  ...casesOf('listConnections', { all: { needs: ['Cluster Describe'], request: () => ({ search: '', limit: 1 }) } }),
+  ...casesOf('closeConnection', { unknown: { needs: ['Cluster Alter'], request: () => ({ thread: 0, id: 'k0.0' }) } }),
+  ...casesOf('listAudit', { all: { needs: ['Cluster Alter'], request: () => ({ search: '', limit: 1 }) } }),
+  ...casesOf('ownAcls', { oneself: { needs: [], request: () => ({}) } }),
   ...casesOf('whoAmI', { oneself: { needs: [], request: () => ({}) } }),
   ...casesOf('securityStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
   ...casesOf('explainAccess', {

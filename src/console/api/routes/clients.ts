@@ -1,13 +1,113 @@
 /** The routes for the caller's own login, the open connections and the audit log. */
 import { version } from '../../../base/package-version.ts'
+import { decodeAcl } from '../../../client/admin/acls.ts'
+import { check, isDenial } from '../../../client/errors/broker-error.ts'
+import { RingMQError } from '../../../client/errors/error.ts'
+import { closeConnection as closeApi } from '../../../protocol/apis/close-connection.ts'
+import { listAudit as auditApi } from '../../../protocol/apis/list-audit.ts'
+import { listConnections as connectionsApi } from '../../../protocol/apis/list-connections.ts'
+import { ownAcls } from '../../../protocol/apis/own-acls.ts'
 import { whoAmI } from '../../../protocol/apis/who-am-i.ts'
+import type { Door } from '../../door.ts'
+import { notFound } from '../problem.ts'
 import { route } from '../route.ts'
-import { getMe } from '../schemas/clients.ts'
+import type { Acl } from '../schemas/access.ts'
+import {
+  type AuditEntry,
+  type ClientConnection,
+  closeConnection,
+  getMe,
+  listAudit,
+  listConnections,
+  logIn,
+  logOut
+} from '../schemas/clients.ts'
+import type { Gap } from '../schemas/common.ts'
+
+/** The broker's threads serve these two paths themselves, so only another spelling of them gets here. */
+const misspelled = async (): Promise<never> => {
+  throw notFound('write the path as /api/v1/login or /api/v1/logout')
+}
 
 export const clientRoutes = [
+  route(logIn, misspelled),
+  route(logOut, misspelled),
+
   route(getMe, async ({ caller, hasCookie = false, clusterId = '', nodeId, request }) => {
-    const { mode, isSuperUser, principal } = await request(whoAmI, 0, {})
-    const rights = { mode, isSuperUser, isRestricted: mode === 'on' && !isSuperUser, acls: [], aclsOmitted: 0 }
-    return { ...caller, principal, hasCookie, ...rights, clusterId, broker: nodeId, version }
+    const [{ mode, isSuperUser }, { acls, omitted }] = await Promise.all([
+      request(whoAmI, 0, {}),
+      request(ownAcls, 0, {})
+    ])
+    return {
+      ...caller,
+      hasCookie,
+      mode,
+      isSuperUser,
+      isRestricted: mode === 'on' && !isSuperUser,
+      acls: acls.map(decodeAcl) as Acl[],
+      aclsOmitted: omitted,
+      clusterId,
+      broker: nodeId,
+      version
+    }
+  }),
+
+  route(listConnections, async (door, { query: { search = '', broker: only, limit } }) => {
+    let total = 0
+    const { items, incomplete } = await fromBrokers(door, only, async broker => {
+      const response = await door.request(connectionsApi, 0, { search, limit }, broker)
+      check(response.errorCode, response.errorMessage, { cluster: 'Describe' })
+      total += response.total
+      return response.connections.map(row => ({ ...row, broker, id: `${broker}-${row.thread}-${row.id}` }))
+    })
+    return { items: items.sort((a, b) => rateOf(b) - rateOf(a)).slice(0, limit), total, incomplete }
+  }),
+
+  route(closeConnection, async (door, { params }) => {
+    const [broker, thread, id] = params.id.split('-') as [string, string, string]
+    await brokerIds(door, Number(broker))
+    const { errorCode, errorMessage } = await door.request(closeApi, 0, { thread: Number(thread), id }, Number(broker))
+    check(errorCode, errorMessage, { cluster: 'Alter' })
+  }),
+
+  route(listAudit, async (door, { query: { search = '', event = null, broker: only, limit } }) => {
+    const { items, incomplete } = await fromBrokers(door, only, async broker => {
+      const { errorCode, errorMessage, lines } = await door.request(auditApi, 0, { event, search, limit }, broker)
+      check(errorCode, errorMessage, { cluster: 'Alter' })
+      return lines.map((line): AuditEntry => {
+        const { time, node, thread, ...fields } = JSON.parse(line)
+        return { time: Date.parse(time), broker, ...fields }
+      })
+    })
+    return { items: items.sort((a, b) => b.time - a.time).slice(0, limit), incomplete }
   })
 ]
+
+const rateOf = ({ bytesInPerSecond, bytesOutPerSecond }: ClientConnection): number =>
+  bytesInPerSecond + bytesOutPerSecond
+
+/** Returns the ids of the live brokers, or just `only`. */
+async function brokerIds ({ cluster }: Door, only: number | undefined): Promise<number[]> {
+  const ids = (await cluster.brokers()).map(({ id }) => id)
+  if (only !== undefined && !ids.includes(only)) throw notFound(`there is no live broker ${only}`)
+  return only === undefined ? ids : [only]
+}
+
+/** Collects the items of the brokers. A denial fails the request, and any other failure leaves a gap. */
+async function fromBrokers<Item> (
+  door: Door,
+  only: number | undefined,
+  read: (broker: number) => Promise<Item[]>
+): Promise<{ items: Item[], incomplete: Gap[] }> {
+  const incomplete: Gap[] = []
+  const lists = await Promise.all(
+    (await brokerIds(door, only)).map(async broker =>
+      await read(broker).catch((error: unknown) => {
+        if (!(error instanceof RingMQError) || isDenial(error)) throw error
+        incomplete.push({ code: error.code, detail: `broker ${broker}: ${error.message}` })
+        return []
+      })
+    )
+  )
+  return { items: lists.flat(), incomplete }
+}

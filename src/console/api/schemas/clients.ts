@@ -1,7 +1,7 @@
 /** The endpoints for the caller's own login, the open connections and the audit log. */
 import * as v from 'valibot'
 import { acl } from './access.ts'
-import { doc, incomplete, int32, known, text, whole } from './common.ts'
+import { doc, incomplete, int32, text, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 
 export const logIn = endpoint({
@@ -70,8 +70,8 @@ export const connection = v.object({
   idleMs: doc(v.number(), 'The time without traffic, in steps of 5 s.'),
   bytesIn: v.number(),
   bytesOut: v.number(),
-  bytesInPerSecond: doc(known, 'Over the last 5 to 10 s.'),
-  bytesOutPerSecond: known,
+  bytesInPerSecond: doc(v.number(), 'Over the last 5 to 10 s.'),
+  bytesOutPerSecond: v.number(),
   requestsInFlight: v.number(),
   throttleMs: doc(v.number(), 'The time for which a quota still holds the client back.')
 })

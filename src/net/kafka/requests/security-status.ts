@@ -13,6 +13,7 @@ import { askSeveral } from './ask-several.ts'
 
 const threadDeadlineMs = 5000
 const findingsMax = 1000
+const ownAclsMax = 1000
 
 export function handleWhoAmI (exchange: Exchange, _request: unknown, { options, gateway }: RequestContext): boolean {
   const { caller } = exchange.session
@@ -22,6 +23,14 @@ export function handleWhoAmI (exchange: Exchange, _request: unknown, { options, 
     ...caller,
     isSuperUser: gateway.rights?.isSuperUser(caller) === true
   })
+  return true
+}
+
+export function handleOwnAcls (exchange: Exchange, _request: unknown, { gateway }: RequestContext): boolean {
+  const all = gateway.security?.authorizer.aclsOf(exchange.session.caller) ?? []
+  const acls = all.slice(0, ownAclsMax)
+  exchange.session.holdForLargeResponse()
+  exchange.respond({ errorCode: ErrorCode.NONE, acls, omitted: all.length - acls.length })
   return true
 }
 

@@ -19,6 +19,10 @@ type ClusterApi =
   'describeQuorum' |
   'describeLogDirs' |
   'clusterStatus' |
+  'listConnections' |
+  'closeConnection' |
+  'listAudit' |
+  'ownAcls' |
   'drainBroker' |
   'unregisterBroker' |
   'updateFeatures' |
@@ -32,6 +36,9 @@ export const clusterRules: Rules<ClusterApi> = {
   describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
   describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
   clusterStatus: whole(describes, denial => ({ ...denial, clusterId: '' })),
+  listConnections: whole(describes, denial => denial),
+  listAudit: whole(altersSecurity, denial => denial),
+  ownAcls: next => next,
   drainBroker: chain(
     whole(alters, denial => denial),
     audited(({ brokerId, drain }) => clusterChange(`${drain ? 'drain' : 'stop draining'} broker ${brokerId}`))
@@ -81,6 +88,7 @@ export const clusterRules: Rules<ClusterApi> = {
   ),
 
   // The handlers of these APIs record their changes themselves.
+  closeConnection: whole(altersSecurity, denial => denial),
   describeAcls: whole(describes, denial => denial),
   createAcls: whole(altersSecurity, (denial, { creations }) => ({ results: creations.map(() => denial) })),
   deleteAcls: whole(altersSecurity, (denial, { filters }) => ({ results: filters.map(() => denial) })),

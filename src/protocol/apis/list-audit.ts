@@ -1,0 +1,25 @@
+/** Lists the entries of the audit log that one broker has in memory, the newest first. It needs Alter on the cluster. */
+import { defineApi } from '../api.ts'
+import { array, int16, int32, string } from '../schema.ts'
+
+export const listAudit = defineApi({
+  key: 10056,
+  name: 'listAudit',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** `login`, `access` or `change`; null selects all. */
+    event: string().nullable(),
+    /** Selects the entries that contain this text, in any case. */
+    search: string(),
+    /** The broker lists at most 1,000. */
+    limit: int32()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    /** The JSON lines, as in the file. */
+    lines: array(string()).or([])
+  }
+})

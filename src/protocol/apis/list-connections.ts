@@ -1,0 +1,46 @@
+/** Lists the connections of one broker's clients, the busiest first. It needs Describe on the cluster. */
+import { defineApi } from '../api.ts'
+import { array, bool, int16, int32, int64, string } from '../schema.ts'
+
+export const listConnections = defineApi({
+  key: 10054,
+  name: 'listConnections',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** Selects the connections whose principal, client id or address contains this text, in any case. */
+    search: string(),
+    /** The broker lists at most 5,000. */
+    limit: int32()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    /** The number of selected connections, including those above the limit. */
+    total: int32().or(0),
+    connections: array({
+      thread: int16(),
+      /** Identifies the connection on its thread. */
+      id: string(),
+      /** `kafka`, `http`, `beanstalk` or `console`. */
+      protocol: string(),
+      principal: string(),
+      mechanism: string(),
+      address: string(),
+      listener: string(),
+      isTls: bool(),
+      clientId: string().nullable(),
+      ageMs: int64(),
+      idleMs: int64(),
+      bytesIn: int64(),
+      bytesOut: int64(),
+      /** The rates of the last 5 to 10 s. */
+      bytesInPerSecond: int64(),
+      bytesOutPerSecond: int64(),
+      requestsInFlight: int32(),
+      /** The time for which a quota still holds the client back. */
+      throttleMs: int32()
+    }).or([])
+  }
+})
