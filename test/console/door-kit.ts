@@ -1,4 +1,5 @@
 /** An HTTP client that sends exactly the headers that a test names, unlike `fetch`. */
+import { readFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { text } from 'node:stream/consumers'
@@ -38,4 +39,14 @@ export async function send (address: string, path: string, sending?: Sending): P
   const body = await text(response)
   const isJson = body !== '' && response.headers['content-type']?.includes('json') === true
   return { status: response.statusCode!, headers: response.headers, text: body, json: isJson ? JSON.parse(body) : {} }
+}
+
+/** Whether a process has ended. An orphan stays a zombie in a container whose first process reaps none. */
+export function hasEnded (pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return process.platform === 'linux' && /\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  } catch {
+    return true
+  }
 }
