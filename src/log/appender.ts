@@ -13,6 +13,7 @@
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
+import { copyBytes } from '../base/copy-bytes.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isHidden, nextOffsetOf, stamp } from '../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
 
@@ -107,7 +108,7 @@ export class Appender implements BlockHolder {
     }
     if (isHidden(batch, 0)) block!.hasHidden = true
     if (bytes <= freeBytes) {
-      block!.bytes.set(batch, at)
+      copyBytes(batch, block!.bytes, at)
       block!.used = at + bytes
     } else this.#appendSpread(block!, batch, segmentBase)
     stamp(block!.bytes, at, baseOffset, term)
@@ -352,7 +353,7 @@ export class Appender implements BlockHolder {
     let block = first
     for (let at = 0;;) {
       const piece = Math.min(batch.length - at, block.bytes.length - block.used)
-      block.bytes.set(batch.subarray(at, at + piece), block.used)
+      copyBytes(batch.subarray(at, at + piece), block.bytes, block.used)
       block.used += piece
       at += piece
       if (at === batch.length) return

@@ -15,9 +15,10 @@ export const codeMax = 119
  * Payloads of at least this size use pooled buffers, because allocating and discarding a few such buffers triggers a
  * full garbage collection.
  */
-const reusedBytesMin = 256 * 1024
+const reusedBytesMin = 64 * 1024
 const reusedBytesMax = 2 * 1024 * 1024
-const reusedMax = 4
+/** The total size of the pool, from which the oldest buffers are dropped. */
+const poolBytesMax = 8 * 1024 * 1024
 
 export interface MessageCodec<M extends Message = Message> {
   readonly kind: M['kind']
@@ -38,6 +39,7 @@ export class Codecs {
   readonly #byCode: (MessageCodec | undefined)[] = new Array(codeMax + 1).fill(undefined)
   /** The pool of released large buffers. */
   readonly #reused: Uint8Array[] = []
+  #poolBytes = 0
 
   constructor (codecs: readonly MessageCodec[] = []) {
     for (const codec of codecs) {
@@ -69,18 +71,20 @@ export class Codecs {
   /** Returns a buffer from {@link encode} to the pool. The caller must not use it afterwards. */
   release (bytes: Uint8Array): void {
     const size = bytes.buffer.byteLength
-    if (size >= reusedBytesMin && size <= reusedBytesMax && this.#reused.length < reusedMax) {
-      this.#reused.push(new Uint8Array(bytes.buffer))
-    }
+    if (size < reusedBytesMin || size > reusedBytesMax) return
+    this.#reused.push(new Uint8Array(bytes.buffer))
+    this.#poolBytes += size
+    while (this.#poolBytes > poolBytesMax) this.#poolBytes -= this.#reused.shift()!.length
   }
 
   /** Returns `size` bytes at the start of their own ArrayBuffer. A pooled buffer may be larger. */
   #memory (size: number): Uint8Array {
     if (size < reusedBytesMin || size > reusedBytesMax) return Buffer.allocUnsafeSlow(size)
-    const fits = this.#reused.findIndex(bytes => bytes.length >= size)
-    return fits >= 0
-      ? this.#reused.splice(fits, 1)[0]!
-      : Buffer.allocUnsafeSlow(Math.ceil(size / reusedBytesMin) * reusedBytesMin)
+    const rounded = 2 ** (32 - Math.clz32(size - 1))
+    const fits = this.#reused.findLastIndex(bytes => bytes.length === rounded)
+    if (fits < 0) return Buffer.allocUnsafeSlow(rounded)
+    this.#poolBytes -= rounded
+    return this.#reused.splice(fits, 1)[0]!
   }
 
   codeOf (kind: string): number {

@@ -32,6 +32,8 @@ export interface LinkLimits {
 
 /** The maximum number of frames per call of {@link Link.receive}, and so per peer and turn of the event loop. */
 const framesPerTurnMax = 4096
+/** After this many bytes a thread publishes what it has written, or releases what it has read, without waiting. */
+const stepBytesMax = 256 * 1024
 const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
 const pieceCode = 121
@@ -56,6 +58,7 @@ export class Link {
   readonly #reader: RingReader
   readonly #peer: Int32Array
   readonly #pieceBytesMax: number
+  readonly #stepBytes: number
   readonly #onSending: (link: Link) => void
   readonly #waiting = new Mailbox<WaitingFrame>(waitingFramesMax)
   framesSent = 0
@@ -85,6 +88,7 @@ export class Link {
     this.#reader = new RingReader(ends.incoming)
     this.#peer = new Int32Array(ends.peer)
     this.#pieceBytesMax = this.#writer.capacity / 4
+    this.#stepBytes = Math.min(this.#pieceBytesMax, stepBytesMax)
   }
 
   /** The size of the frames that wait for free space in the outgoing ring. */
@@ -175,7 +179,7 @@ export class Link {
       } else {
         this.#assemble(code, deliver)
       }
-      if (reader.unreleasedBytes >= this.#pieceBytesMax) this.#release()
+      if (reader.unreleasedBytes >= this.#stepBytes) this.#release()
     }
     this.#release()
     return frames
@@ -203,7 +207,7 @@ export class Link {
     this.#writer.commit(tag)
     this.framesSent++
     this.#beginSending()
-    if (this.#writer.unpublishedBytes < this.#pieceBytesMax) return
+    if (this.#writer.unpublishedBytes < this.#stepBytes) return
     // Publishing early lets the peer start during this turn, and keeps the ring from filling with invisible frames.
     this.#publishWritten()
     this.#ring()

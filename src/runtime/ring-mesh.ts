@@ -10,6 +10,14 @@ export interface RingMeshOptions {
   readonly ringFirstSequence: number
 }
 
+/**
+ * Returns a ring size at which large batches cross in one copy, as far as the outgoing rings of a thread stay within
+ * 16 MiB.
+ */
+export function ringBytesFor (threads: number): number {
+  return (threads <= 3 ? 8 : threads <= 5 ? 4 : threads <= 9 ? 2 : 1) << 20
+}
+
 export class RingMesh {
   readonly #options: RingMeshOptions
   readonly #words: SharedArrayBuffer[] = []

@@ -14,6 +14,8 @@
  * Head and tail are 32-bit byte counters that wrap around, so they are compared with `(a - b) | 0`, never with `<`.
  * Each has its own cache line and one writer. The producer publishes its tail, and the consumer its head, once per
  * batch.
+ *
+ * Small frames wrap early, so that only large frames or a backlog make all of a large ring resident.
  */
 import { assert } from '../base/assert.ts'
 
@@ -30,6 +32,9 @@ const spaceWantedWord = 48
 const headerBytes = 256
 const frameHeaderBytes = 8
 const wrapMark = -1
+/** Frames of up to `smallFrameBytes` stay within this part of the ring, unless the consumer lags by half of it. */
+const warmBytes = 1 << 20
+const smallFrameBytes = 32 * 1024
 
 export const ringBytesMin = 1 << 10
 export const ringBytesMax = 1 << 30
@@ -100,7 +105,8 @@ export class RingWriter {
     const untilEnd = this.capacity - index
     const needed = frameBytes <= untilEnd ? frameBytes : untilEnd + frameBytes
     if (!this.#hasFree(needed)) return -1
-    if (frameBytes > untilEnd) {
+    const wrapsEarly = index >= warmBytes && frameBytes <= smallFrameBytes && this.#hasFree(untilEnd + warmBytes / 2)
+    if (frameBytes > untilEnd || wrapsEarly) {
       this.#words[(headerBytes + index) >> 2] = wrapMark
       this.#tail = (this.#tail + untilEnd) | 0
       index = 0

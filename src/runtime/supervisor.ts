@@ -13,7 +13,7 @@ import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorNames } from './actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from './placement.ts'
 import type { ActorSpec } from './program.ts'
-import { RingMesh } from './ring-mesh.ts'
+import { ringBytesFor, RingMesh } from './ring-mesh.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { SystemLimits } from './system-options.ts'
 import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
@@ -29,6 +29,7 @@ import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 export const supervisorDefaults = {
   /**
    * The size of each ring, a power of two. There are threads × (threads - 1) rings, whose memory is touched on demand.
+   * With few threads the default is larger; see {@link ringBytesFor}.
    */
   ringBytes: 1 << 20,
   ringFirstSequence: 0,
@@ -119,7 +120,7 @@ export class Supervisor implements SupervisorControl {
   #closing = false
 
   private constructor (options: SupervisorOptions) {
-    this.#options = { ...supervisorDefaults, ...options }
+    this.#options = { ...supervisorDefaults, ringBytes: ringBytesFor(options.threads), ...options }
     this.#onEvent = options.onEvent ?? (() => {})
     this.#mesh = new RingMesh(this.#options)
     const slots = options.actorsMax ?? actorsMax

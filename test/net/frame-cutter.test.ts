@@ -157,7 +157,7 @@ t.test('a stranger gets memory for what has come, not for what it says will', as
 t.test('connections that stop at the start of a frame do not hold up the requests of others', async t => {
   const stalled = frame(50 << 20, 1)
   for (const [sentBytes, requestBytes] of [[4, 40 << 20], [200, 40 << 20], [5000, 4 << 20]] as const) {
-    const options = { pool: new FramePool(32 << 20), claimBytesMax: (1 << 20) + (64 << 10), sharedBytes: 256 << 10 }
+    const options = { pool: new FramePool(32 << 20), claimBytesMax: 8 << 20, sharedBytes: 256 << 10 }
     for (let i = 0; i < 64; i++) new Reader(options).readAll(stalled.subarray(0, sentBytes))
     const reader = new Reader(options)
     const request = frame(requestBytes, 2)

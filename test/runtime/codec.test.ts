@@ -40,3 +40,11 @@ t.test('large payloads use memory again that was given back, and only then', asy
     t.not(codecs.encode(message(size, 5)).buffer, other.buffer, `${size} bytes are not kept`)
   }
 })
+
+t.test('at most 8 MiB are kept', async t => {
+  const codecs = new Codecs([bulk as unknown as MessageCodec])
+  const encodeAll = (): Uint8Array[] => Array.from({ length: 10 }, () => codecs.encode(message(1_000_000, 1)))
+  const first = encodeAll()
+  for (const bytes of first) codecs.release(bytes)
+  t.equal(encodeAll().filter(({ buffer }) => first.some(old => old.buffer === buffer)).length, 8)
+})

@@ -42,6 +42,23 @@ t.test('frames come out as they went in, and only after publishing', async t => 
   }
 })
 
+t.test('small frames use the start of a large ring, and a backlog all of it', async t => {
+  const shared = createRing(4 << 20)
+  const [writer, reader] = [new RingWriter(shared), new RingReader(shared)]
+  const bytes = fill(16_000, 1)
+  let offsetMax = 0
+  for (let tag = 0; tag < 500; tag++) {
+    assert(write(writer, bytes, tag) && writer.publish() && reader.next() && reader.tag === tag, 'in order')
+    offsetMax = Math.max(offsetMax, reader.offset)
+    reader.release()
+  }
+  t.ok(offsetMax < 1_100_000)
+  const fresh = new RingWriter(createRing(4 << 20))
+  let count = 0
+  while (write(fresh, bytes, count)) count++
+  t.equal(count, Math.floor((4 << 20) / 16_008))
+})
+
 t.test('a slice of what came in outlives the frame', async t => {
   const shared = createRing(capacity)
   const [writer, reader] = [new RingWriter(shared), new RingReader(shared)]

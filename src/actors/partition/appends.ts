@@ -54,6 +54,12 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
   readonly returningIdEnd?: number
 }
 
+/**
+ * So many bytes are written without waiting for the end of the turn, while they are in the processor's cache. A turn's
+ * large batches would otherwise outgrow the write cache. Syncs and followers gain more from waiting.
+ */
+const earlyWriteBytes = 256 * 1024
+
 interface StoredRecords {
   readonly baseOffset: number
   readonly lastOffset: number
@@ -148,6 +154,7 @@ export class Appends {
     this.#counts.add(delta + 1 - duplicateCount, stored.length)
     maintenance.took(stored.length)
     maintenance.watchLog(out)
+    if (log.unflushedBytes >= earlyWriteBytes && log.config.flush !== 'always' && this.#replica.isAlone) log.flush(out)
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
     else {

@@ -186,6 +186,19 @@ t.test('batches from another thread that come before the first election are kept
   t.same(stored.map(record => record.value), values)
 })
 
+t.test('a large unsynced batch is written before the turn ends, with the small ones before it', async t => {
+  const { replies, grant, ask, onReply } = await setUp(t, { flush: 'os' })
+  const append = (correlation: number, bytes: number): void =>
+    ask({ kind: 'append', correlation, acks: -1, records: batchOf(['x'.repeat(bytes)]) })
+  append(0, 10)
+  grant()
+  await onReply(1)
+  append(1, 10)
+  t.equal(replies.length, 1)
+  append(2, 300_000)
+  t.same(replies.map(reply => [reply.errorCode, reply.baseOffset]), [[0, 0], [0, 1], [0, 2]])
+})
+
 t.test('a sync of `interval` that fails costs what it promised to sync, and the partition goes on in a new term', async t => {
   const { disk, system, replies, requested, grant, ask, onReply } = await setUp(t, {
     flush: 'interval',
