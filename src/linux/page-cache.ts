@@ -9,6 +9,9 @@ import { loadFfi } from './ffi.ts'
 
 const peekBytes = 64
 const noWait = 8
+const aheadBytesMax = 1024
+/** MSG_DONTWAIT, MSG_NOSIGNAL and MSG_MORE. */
+const aheadFlags = 0x40 | 0x4000 | 0x8000
 /** The results are declared as 32 bits, which spares a BigInt for each call. */
 const sendBytesMax = 2 ** 30
 /** EPERM, EINVAL, ENOSYS and EOPNOTSUPP: a later call would fail too. */
@@ -60,6 +63,18 @@ export class PageCache {
     return Math.max(0, count)
   }
 
+  /**
+   * Sends a few bytes to a socket, which holds them back so that they share a packet with the bytes that must follow.
+   * @returns how many bytes the socket took, as {@link send} does
+   */
+  sendAhead (socket: number, bytes: Uint8Array): number {
+    const calls = this.#bind()
+    if (calls === undefined || bytes.length > aheadBytesMax) return 0
+    const count = calls.sendAhead(socket, bytes)
+    if (count < 0) this.#failed('send', calls.errno())
+    return Math.max(0, count)
+  }
+
   #bind (): Calls | undefined {
     if (this.#isUnavailable) return undefined
     try {
@@ -80,34 +95,38 @@ export class PageCache {
   }
 }
 
-/** The system calls. Both return a count of bytes, or -1. */
+/** The system calls. They return a count of bytes, or -1. */
 interface Calls {
   readonly peeked: Uint8Array
   peek(file: number, position: number): number
   send(file: number, socket: number, position: number, bytes: number): number
+  sendAhead(socket: number, bytes: Uint8Array): number
   errno(): number
 }
 
 /**
- * The kernel writes only into one ArrayBuffer, which never moves and which `peeked` keeps alive:
+ * The kernel uses only one ArrayBuffer, which never moves and which `peeked` keeps alive:
  *
  * ```
- *  0 peeked bytes | 64 iovec: base, length | 80 sendfile's position
+ *  0 peeked bytes | 64 iovec: base, length | 80 sendfile's position | 88 bytes to send ahead
  * ```
  */
 function bindCalls (): Calls {
   const ffi = loadFfi()
-  const { preadv2, sendfile, __errno_location: errnoLocation } = ffi.dlopen(null, {
+  const { preadv2, sendfile, send, __errno_location: errnoLocation } = ffi.dlopen(null, {
     preadv2: { return: 'i32', arguments: ['i32', 'u64', 'i32', 'i64', 'i32'] },
     sendfile: { return: 'i32', arguments: ['i32', 'i32', 'u64', 'u64'] },
+    send: { return: 'i32', arguments: ['i32', 'u64', 'i64', 'i32'] },
     __errno_location: { return: 'pointer', arguments: [] }
   }).functions
-  const memory = new ArrayBuffer(peekBytes + 24)
-  const words = new BigUint64Array(memory, peekBytes)
+  const memory = new ArrayBuffer(peekBytes + 24 + aheadBytesMax)
+  const words = new BigUint64Array(memory, peekBytes, 3)
+  const ahead = new Uint8Array(memory, peekBytes + 24)
   const base = ffi.getRawPointer(memory)
   words.set([base, BigInt(peekBytes)])
   const vectorAt = base + BigInt(peekBytes)
   const positionAt = vectorAt + 16n
+  const aheadAt = positionAt + 8n
   const errnoAt = errnoLocation()
   return {
     peeked: new Uint8Array(memory, 0, peekBytes),
@@ -115,6 +134,10 @@ function bindCalls (): Calls {
     send: (file, socket, position, bytes) => {
       words[2] = BigInt(position)
       return sendfile(socket, file, positionAt, BigInt(bytes))
+    },
+    sendAhead: (socket, bytes) => {
+      ahead.set(bytes)
+      return send(socket, aheadAt, BigInt(bytes.length), aheadFlags)
     },
     errno: () => ffi.getInt32(errnoAt)
   }

@@ -226,6 +226,8 @@ export class Log extends ReadableLog implements Effect {
     if (term !== epochs.lastTerm) epochs.assign(term, base)
     this.#appender.append(batch, segment.base, segment.size, base, term, end)
     this.onAppend?.(batch, base, term, segment.base, segment.size)
+    if (hidden) segment.visibleFrom = Infinity
+    else if (segment.visibleFrom > segment.size) segment.visibleFrom = segment.size
     // Control batches have no timestamp for retention or for searches by time.
     segment.add(base, bytes, isControl(batch, 0) ? -1 : maxTimestamp, indexIntervalBytes)
     this.#logEndOffset = end

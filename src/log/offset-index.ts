@@ -73,6 +73,22 @@ export class OffsetIndex {
     return index < 0 ? 0 : this.positionAt(index)
   }
 
+  /**
+   * Returns the position of a batch near the end of a read: it ends at or before `positionEnd`, and lies below
+   * `endOffset`. Returns 0 if the index knows none.
+   */
+  landmark (positionEnd: number, endOffset: Offset): number {
+    let low = 0
+    let high = this.floor(endOffset) + 1
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.positionAt(middle) <= positionEnd) low = middle + 1
+      else high = middle
+    }
+    // The last entry within both limits shows only that the batch of the entry before it ends there too.
+    return low < 2 ? 0 : this.positionAt(low - 2)
+  }
+
   /** Drops the entries at and after `offset`. */
   truncate (offset: Offset): void {
     this.#count = this.floor(offset - 1 as Offset) + 1

@@ -30,6 +30,11 @@ export interface ReadPlan {
   /** Whether to omit the control batches that only brokers read. True in reads for clients. */
   readonly visibleOnly: boolean
   /**
+   * Set if the log knows that no such batch lies after `position`, so that the reader need not look at each header. It
+   * is the {@link OffsetIndex.landmark} of the read, or 0 unless `indexed` is set.
+   */
+  readonly landmark: number | undefined
+  /**
    * The offset ranges of the aborted transactions to omit between `offset` and `endOffset`, ordered by first offset,
    * for a reader of committed messages. If null, the reader loads them from the segment's `.aborted` file.
    */
@@ -58,6 +63,7 @@ const hotBytes = 32 << 20
 export function planRead (
   segments: readonly Segment[],
   offset: Offset,
+  maxBytes: number,
   endOffset: Offset,
   highWatermark: Offset,
   visibleOnly: boolean,
@@ -82,6 +88,11 @@ export function planRead (
     highWatermark,
     hot: position >= segment.coldEnd && segment === newest && position >= segment.size - hotBytes,
     visibleOnly,
+    landmark: position < segment.visibleFrom
+      ? undefined
+      : exact
+      ? 0
+      : segment.index?.landmark(position + maxBytes, endOffset) ?? 0,
     aborted,
     fillerTerm: undefined,
     memory
@@ -108,6 +119,7 @@ export function planFiller (offset: Offset, endOffset: Offset, highWatermark: Of
     highWatermark,
     hot: true,
     visibleOnly: true,
+    landmark: undefined,
     aborted: noneAborted,
     fillerTerm: term,
     memory: undefined

@@ -121,8 +121,8 @@ export abstract class ReadableLog {
   /**
    * Returns the plan for a client's read from `offset`; undefined if there is nothing to read below `endOffset`.
    *
-   * @param maxBytes   the size that the reader wants. It limits only bytes returned from memory, to whole batches and
-   *   at least one.
+   * @param maxBytes   the size that the reader wants. Bytes that are returned from memory are limited to it, to whole
+   *   batches and at least one.
    * @param endOffset  an exclusive batch boundary: the high watermark, the last stable offset or the log end
    * @param aborted    the ranges to omit for a reader of committed messages; see {@link ReadPlan.aborted}
    */
@@ -164,6 +164,7 @@ export abstract class ReadableLog {
     return planRead(
       this.segments,
       offset,
+      maxBytes,
       endOffset,
       this.highWatermark,
       visibleOnly,

@@ -1,7 +1,13 @@
 /**
- * Lends ranges of segment files, which the kernel sends to a socket without a copy. A plan knows neither the exact
- * range nor the batches that a client must not see, so the batch headers are read to find out. If a batch must be left
- * out, or anything is in doubt, there is no range and the caller copies.
+ * Lends ranges of segment files, which the kernel sends to a socket without a copy. Batch headers are read to find
+ * the exact range, and the batches in it that a client must not see. If the plan rules those out, only the headers at
+ * both ends are read. If a batch must be left out, or anything is in doubt, there is no range and the caller copies.
+ *
+ * ```
+ *  position   start                                 landmark
+ *     [ below | first | ....... not read ......... | batch | batch | too much ]
+ * ```
+ * A damaged header that is not read reaches the client, as damaged records always do, and fails the client's checks.
  *
  * A range keeps its file open, so retention, compaction and repair, which unlink or replace files, do not affect it.
  */
@@ -28,15 +34,19 @@ export const rangeBytesMin = 64 * 1024
 /** Reading the headers of smaller batches costs as much as copying them. A few markers are tolerated. */
 const averageBatchBytesMin = 8 * 1024
 const smallBatchesMax = 4
+/** A range ends after this many batches from its landmark on, even if more would fit. */
+const endBatchesMax = 8
 /** The kernel caches and evicts long runs of pages, so one byte in this many shows whether a range is cached. */
-const sampleBytes = 64 * 1024
-const sendBytesMax = 1024 * 1024
+const sampleBytes = 256 * 1024
+/** The size of a piece that is copied because it may not be cached, and of one that only waits for a full socket. */
 const pieceBytesMax = 64 * 1024
+const waitingPieceBytes = 1024
 
 /** The port to the kernel's page cache; see `linux/page-cache.ts`. Files and sockets are descriptors. */
 export interface CachedFiles {
   peek(file: number, position: number, bytesMin: number): Uint8Array | undefined
   send(file: number, socket: number, position: number, bytes: number): number
+  sendAhead(socket: number, bytes: Uint8Array): number
 }
 
 /** The file's last batch in a range. If it is still in its place, so are all batches before it. */
@@ -86,9 +96,11 @@ export class SegmentRanges {
 
     const aborted = plan.aborted!.length === 0 ? undefined : new AbortedBatches(plan.aborted!)
     const last: LastBatch = { position, nextOffset: -1, term: 0, crc: 0 }
+    const landmark = aborted === undefined ? landmarkOf(open, plan, position + maxBytes) : 0
     let start = position
     let at = position
-    for (let count = 0; end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
+    let countMax = Infinity
+    for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
       const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
       if (header === undefined || magicOf(header, 0) !== batchMagic) return undefined
@@ -108,7 +120,13 @@ export class SegmentRanges {
       last.term = leaderEpochOf(header, 0)
       last.crc = crcOf(header, 0)
       at += size
+      if (at < landmark && landmark - start < maxBytes) {
+        at = landmark
+        countMax = count + 1 + endBatchesMax
+      }
     }
+    // If the batch at the landmark was not accepted, nothing shows that a batch ends there.
+    if (countMax < Infinity && last.position < landmark) return undefined
     if (at - start < rangeBytesMin || this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
     return new SegmentRange(this, open, start, at - start, last)
@@ -123,6 +141,12 @@ export class SegmentRanges {
   }
 }
 
+/** Returns the position up to which headers need not be read; 0 if all must be. */
+function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): number {
+  if (plan.landmark === undefined) return 0
+  return plan.indexed ? plan.landmark : open.index!.landmark(positionEnd, plan.endOffset)
+}
+
 /** Whole batches in an open segment file. It is its own lease, and implements the network layer's `FileRange`. */
 export class SegmentRange {
   readonly position: number
@@ -132,6 +156,8 @@ export class SegmentRange {
   readonly #last: LastBatch
   /** After the release, the file may be closed and its descriptor number may belong to another file. */
   #isReleased = false
+  /** Whether the last {@link sendTo} found its bytes cached. */
+  #wasReady = false
 
   constructor (ranges: SegmentRanges, open: OpenFile, position: number, length: number, last: LastBatch) {
     this.#ranges = ranges
@@ -150,10 +176,14 @@ export class SegmentRange {
     return this.#last.nextOffset
   }
 
-  /** Sends bytes from `at` on, as far as neither the socket nor the disk makes it wait. @returns how many */
-  sendTo (socket: number, at: number): number {
-    const bytes = Math.min(this.length - at, sendBytesMax)
-    if (!this.#isReady(at, bytes)) return 0
+  sendAhead (socket: number, bytes: Uint8Array): number {
+    return this.#ranges.parts.cache.sendAhead(socket, bytes)
+  }
+
+  /** Sends `bytes` from `at` on, as far as neither the socket nor the disk makes it wait. @returns how many */
+  sendTo (socket: number, at: number, bytes: number): number {
+    this.#wasReady = this.#isReady(at, bytes)
+    if (!this.#wasReady) return 0
     return this.#ranges.parts.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
   }
 
@@ -161,7 +191,7 @@ export class SegmentRange {
   read (at: number, done: (piece: ReadLease | Error) => void): void {
     const { buffers } = this.#ranges.parts
     const { file } = this.#open
-    const wanted = Math.min(this.length - at, pieceBytesMax)
+    const wanted = Math.min(this.length - at, this.#wasReady ? waitingPieceBytes : pieceBytesMax)
     const buffer = buffers.take(wanted, false)
     const into = buffer.bytes.subarray(0, wanted)
     const finish = (error: Error | undefined, isIntact: boolean): void => {

@@ -3,7 +3,7 @@
  * segment keeps its sparse indexes in memory. A closed segment has them only in its files, from which readers load
  * them.
  */
-import { join } from 'node:path'
+import { sep } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
 import type { DiskFile } from '../disk/disk.ts'
 import type { ScannedIndex } from './scan.ts'
@@ -17,8 +17,9 @@ export function offsetName (offset: number): string {
   return String(offset).padStart(20, '0')
 }
 
+/** Every read of a file calls this, so it avoids `join`, which examines each character. */
 export function segmentPath (directory: string, base: number, kind: SegmentFileKind): string {
-  return join(directory, `${offsetName(base)}.${kind}`)
+  return `${directory}${sep}${offsetName(base)}.${kind}`
 }
 
 /** The path of the compacted copy that is to replace the segment. Recovery removes such files. */
@@ -50,6 +51,11 @@ export class Segment {
   preallocatedEnd = 0
   /** Bytes below this position existed when the log was opened, so they may not be in the page cache. */
   coldEnd = 0
+  /**
+   * No hidden batch lies at or after this position. It is known only for batches that were appended since the log was
+   * opened.
+   */
+  visibleFrom = Infinity
   /**
    * The largest timestamp of the segment's batches. It is -1 if none has one, and undefined for a closed segment until
    * it is loaded.

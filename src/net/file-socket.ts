@@ -11,13 +11,17 @@ import type { ClientSockets, NodeSocket } from './client-socket.ts'
 /** A client that takes nothing for this long is disconnected, because the range may keep a deleted file on the disk. */
 export const stallMsMax = 60_000
 
+const sendBytesMax = 1024 * 1024
+
 const nothing = new Uint8Array(0)
 
 /** Bytes in an open file. Positions count from the start of the range. */
 export interface FileRange {
   readonly length: number
-  /** Sends bytes from `at` on to the socket with this descriptor, without waiting. @returns how many, possibly 0 */
-  sendTo(socket: number, at: number): number
+  /** Sends `bytes` from `at` on to the socket with this descriptor, without waiting. @returns how many, possibly 0 */
+  sendTo(socket: number, at: number, bytes: number): number
+  /** Likewise sends the bytes that precede the range, so that they share its first packet. */
+  sendAhead(socket: number, bytes: Uint8Array): number
   /** Copies at least one byte from `at` on. `done` may be called before this returns. */
   read(at: number, done: (piece: { readonly bytes: Uint8Array, release(): void } | Error) => void): void
 }
@@ -32,7 +36,7 @@ interface Handle {
 }
 
 interface Write {
-  readonly bytes: Uint8Array | FileRange
+  bytes: Uint8Array | FileRange
   readonly written: Written | undefined
 }
 
@@ -137,8 +141,9 @@ export class FileSocket implements NodeSocket {
     // A failed write leaves the socket errored until a later tick destroys it. Nothing may be sent after the gap.
     while (this.#next < this.#queue.length && !this.#waits && inner.writable) {
       const { bytes } = this.#queue[this.#next]!
-      if (bytes instanceof Uint8Array) this.#writeBuffers()
-      else if (inner.writableLength > 0) this.#waitForNode()
+      if (bytes instanceof Uint8Array) {
+        if (!this.#sendAhead(bytes)) this.#writeBuffers()
+      } else if (inner.writableLength > 0) this.#waitForNode()
       else this.#sendRange(bytes)
     }
     this.#isSending = false
@@ -148,6 +153,19 @@ export class FileSocket implements NodeSocket {
     if (this.#hasSentRange && inner.writable && inner.writableLength > 0) this.#waitForNode()
     this.#hasSentRange = false
     for (const method of this.#closing.splice(0)) inner[method]()
+  }
+
+  /** Sends the next buffer past Node if a range follows, which saves a packet. Returns whether all of it was sent. */
+  #sendAhead (bytes: Uint8Array): boolean {
+    const write = this.#queue[this.#next]!
+    const range = this.#queue[this.#next + 1]?.bytes
+    if (range === undefined || range instanceof Uint8Array) return false
+    if (write.written !== undefined || this.inner.writableLength > 0) return false
+    const count = range.sendAhead(this.#handle!.fd, bytes)
+    this.#queuedBytes -= count
+    if (count === bytes.length) this.#next++
+    else write.bytes = bytes.subarray(count)
+    return count === bytes.length
   }
 
   /** Passes the buffers up to the next range to Node, as one write. */
@@ -181,8 +199,10 @@ export class FileSocket implements NodeSocket {
 
   #sendRange (range: FileRange): void {
     this.#hasSentRange = true
-    const count = range.sendTo(this.#handle!.fd, this.#sent)
-    if (count > 0) return this.#advance(range, count)
+    const wanted = Math.min(range.length - this.#sent, sendBytesMax)
+    const count = range.sendTo(this.#handle!.fd, this.#sent, wanted)
+    this.#advance(range, count)
+    if (count === wanted) return
     this.#waits = true
     range.read(this.#sent, piece => {
       this.#waits = false

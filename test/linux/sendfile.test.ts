@@ -48,11 +48,15 @@ function contentOf (batches: readonly Uint8Array[], term = 1): Buffer {
 /** A thread's reader, and a folder for its segments. */
 async function openFiles (t: Test, path: 'copy' | 'sendfile', filesMax = 128) {
   const directory = await temporaryFolder(t)
-  const state = { sentBytes: 0, isCached: true }
-  const real = new PageCache({ onSent: bytes => void (state.sentBytes += bytes), onUnavailable: () => {} })
+  const state = { sentBytes: 0, isCached: true, aheadBytesMax: Infinity }
+  const onSent = (bytes: number): void => {
+    state.sentBytes += bytes
+  }
+  const real = new PageCache({ onSent, onUnavailable: () => {} })
   const pageCache: CachedFiles = {
     peek: (...all) => state.isCached ? real.peek(...all) : undefined,
-    send: (...all) => real.send(...all)
+    send: (...all) => real.send(...all),
+    sendAhead: (socket, bytes) => real.sendAhead(socket, bytes.subarray(0, state.aheadBytesMax))
   }
   const reader = new SegmentReader({ disk: new RealDisk(), filesMax, ...path === 'sendfile' ? { pageCache } : {} })
   t.teardown(async () => await reader.close())
@@ -74,6 +78,7 @@ async function openFiles (t: Test, path: 'copy' | 'sendfile', filesMax = 128) {
       highWatermark: batches.length as Offset,
       hot: true,
       visibleOnly: true,
+      landmark: undefined,
       aborted: [],
       fillerTerm: undefined,
       memory: undefined
@@ -320,6 +325,18 @@ t.test('what is copied although sendfile works', onlySendfile, async t => {
   t.equal(await isLent(transaction.read()), true)
   files.state.isCached = false
   t.equal(await isLent(segment.read()), false, 'pages that are not cached')
+})
+
+t.test('the bytes between ranges arrive in order, however few of them the socket takes', onlySendfile, async t => {
+  const files = await openFiles(t, 'sendfile')
+  const segment = files.write(repeated(1, 70_000))
+  const { send, client } = await connect(t)
+  for (const aheadBytesMax of [0, 2, 100]) {
+    files.state.aheadBytesMax = aheadBytesMax
+    send('first', await segment.read(), 'second', await segment.read(), 'last')
+    const expected = joined('first', segment.content, 'second', segment.content, 'last')
+    t.ok((await received(client, expected.length)).equals(expected))
+  }
 })
 
 t.test('pages that leave the cache during a response are read in the pool', onlySendfile, async t => {

@@ -4,6 +4,7 @@
  * integers.
  */
 import type { MessageCodec } from '../../runtime/codec.ts'
+import { copyBytes } from '../../base/copy-bytes.ts'
 import type { AppendProblem } from '../../base/domain/append-problem.ts'
 import type { ActorId, Offset, Term } from '../../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from '../../log/aborted-range.ts'
@@ -33,7 +34,7 @@ const append: MessageCodec<Append> = {
     view.setUint32(offset + 4, correlation, true)
     view.setInt32(offset + 8, acks, true)
     let flags = (delays === true ? appendFlags.delays : 0) | (prepares === true ? appendFlags.prepares : 0)
-    bytes.set(records, offset + 16) // the one copy on the way to another thread
+    copyBytes(records, bytes, offset + 16) // the one copy on the way to another thread
     if (transaction !== undefined) {
       const id = Buffer.from(transaction.id)
       bytes.set(id, offset + 16 + records.length)
@@ -138,7 +139,7 @@ const isIndexed = 4
 const isDiverging = 8
 /** The flag for a plan whose aborted ranges must be read from a file. Its `aborted` list is null. */
 const isAbortedOnFile = 16
-const fetchedBytes = 104
+const fetchedBytes = 112
 const abortedBytes = 24
 
 /**
@@ -146,7 +147,7 @@ const abortedBytes = 24
  * 0 correlation u32 | 4 errorCode i32 | 8 highWatermark f64 | 16 logStartOffset f64 | 24 flags u32
  * 28 plan's fillerTerm i32, -1: none | 32 segmentBase f64 | 40 fileId f64 | 48 position f64 | 56 bytes f64
  * 64 offset f64 | 72 endOffset f64 | 80 plan's highWatermark f64 | 88 version f64 | 96 lastStableOffset f64
- * 104 plan's aborted ranges, each: producerId f64, first f64, marker f64 …
+ * 104 plan's landmark f64, -1: none | 112 plan's aborted ranges, each: producerId f64, first f64, marker f64 …
  * ```
  * A reply with a diverging epoch has no plan, and holds `32 epoch f64 | 40 endOffset f64` instead.
  *
@@ -192,6 +193,7 @@ const fetched: MessageCodec<Fetched> = {
     view.setFloat64(offset + 72, plan.endOffset, true)
     view.setFloat64(offset + 80, plan.highWatermark, true)
     view.setFloat64(offset + 88, plan.version, true)
+    view.setFloat64(offset + 104, plan.landmark ?? -1, true)
     let at = offset + fetchedBytes
     for (const { producerId, first, marker } of plan.aborted ?? noneAborted) {
       view.setFloat64(at, producerId, true)
@@ -203,6 +205,7 @@ const fetched: MessageCodec<Fetched> = {
   read: ({ view }, offset, length) => {
     const flags = view.getUint32(offset + 24, true)
     const fillerTerm = view.getInt32(offset + 28, true)
+    const landmark = view.getFloat64(offset + 104, true)
     return {
       kind: 'fetched',
       correlation: view.getUint32(offset, true),
@@ -225,6 +228,7 @@ const fetched: MessageCodec<Fetched> = {
           version: view.getFloat64(offset + 88, true),
           // Reads for replication never cross threads, so this plan is for a client.
           visibleOnly: true,
+          landmark: landmark < 0 ? undefined : landmark,
           aborted: (flags & isAbortedOnFile) !== 0
             ? null
             : length === fetchedBytes

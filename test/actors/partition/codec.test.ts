@@ -41,6 +41,7 @@ const plan = {
   highWatermark: 7,
   hot: true,
   visibleOnly: true,
+  landmark: undefined,
   aborted: [],
   fillerTerm: undefined,
   memory: undefined
@@ -65,6 +66,9 @@ t.test('a fetch', async t => {
 t.test('its answer', async t => {
   t.strictSame(through(fetched), fetched)
   t.strictSame(through({ ...fetched, plan }), { ...fetched, plan })
+  for (const landmark of [0, 70_000]) {
+    t.strictSame(through({ ...fetched, plan: { ...plan, landmark } }), { ...fetched, plan: { ...plan, landmark } })
+  }
   t.strictSame(through({ ...fetched, plan: { ...plan, fillerTerm: 0 } }), {
     ...fetched,
     plan: { ...plan, fillerTerm: 0 }

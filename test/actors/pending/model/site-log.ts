@@ -133,6 +133,7 @@ export class SiteLog implements PendingLog {
       indexed: true,
       hot: true,
       visibleOnly: false,
+      landmark: undefined,
       aborted: [],
       fillerTerm: undefined
     }
