@@ -120,6 +120,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:fs/promises': [
     'src/discovery/etcd-access.ts',
+    'src/monitor/post.ts',
     'src/broker/read-security-files.ts',
     'src/disk/disk.ts',
     'src/disk/private-folder.ts',
@@ -146,6 +147,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/net/peers/link-security.ts',
     'src/broker/read-security-files.ts',
     'src/sasl/scram-keys.ts',
+    'src/monitor/post.ts',
     'src/jobs/broker-storage.ts',
     'src/disk/folder-lock.ts',
     'src/discovery/membership.ts'
@@ -153,7 +155,13 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:ffi': ['src/linux/ffi.ts'],
   'node:worker_threads': ['src/runtime/'],
   'node:child_process': ['src/net/http/console/console-process.ts'],
-  'node:http': ['src/broker/token-keys-watch.ts', 'src/net/http/', 'src/console/', 'src/discovery/etcd-client.ts'],
+  'node:http': [
+    'src/broker/token-keys-watch.ts',
+    'src/monitor/post.ts',
+    'src/net/http/',
+    'src/console/',
+    'src/discovery/etcd-client.ts'
+  ],
   'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
   'node:dgram': []
 }

@@ -102,6 +102,8 @@ export class PartitionFactory {
     const { metrics: row } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
+    const dateMs = this.date.at(this.#options.clock.monotonicMs())
+    let overdueMs = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
       const { messages, inDoubt, bytes, keptBytes } = actor instanceof Partition ? actor.pendingSize : nothingPending
       const logBytes = log.bytes
@@ -113,7 +115,9 @@ export class PartitionFactory {
       sum.bytes += bytes
       sum.keptBytes += keptBytes
       if (undecided) sum.leaderless++
-      if (actor instanceof Partition) sum.hanging += actor.hangingTransactions
+      if (!(actor instanceof Partition)) continue
+      sum.hanging += actor.hangingTransactions
+      overdueMs = Math.max(overdueMs, actor.measureOverdueMs(dateMs))
     }
     for (const [counts, { bytes, pending }] of topics) {
       counts.set(topicMetrics.logBytes, bytes)
@@ -131,6 +135,7 @@ export class PartitionFactory {
     row.set(metrics.stalledPartitions, this.#stalls.check())
     row.set(metrics.pendingMessages, sum.messages)
     row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
+    row.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)

@@ -21,6 +21,7 @@ import { PeerCalls } from '../net/peers/peer-calls.ts'
 import type { PeerLinks } from '../net/peers/peer-links.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import type { openJobs } from './open-jobs.ts'
+import type { openMonitor } from './open-monitor.ts'
 import type { ClientTls } from './open-tls.ts'
 import { openPageCache } from './sendfile.ts'
 import type { ThreadContext } from '../runtime/program.ts'
@@ -56,6 +57,8 @@ export interface ReactorPorts {
   /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
   readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
   http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
+  /** Loads the history and the alerts. Absent on all threads but the first, and if they are off. */
+  readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
   /** These three load code that many threads never need. Loading takes real time, which a simulator must avoid. */
   decompress(): Promise<Decompress>
   openJobs(): Promise<typeof openJobs>
@@ -111,6 +114,9 @@ export function nodePorts (
       return openClientTls(parts)
     },
     http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole),
+    loadMonitor: thread > 0 || config.monitorIntervalMs === 0
+      ? undefined
+      : async () => (await import('./open-monitor.ts')).openMonitor,
     decompress: async () => (await import('../record/compression.ts')).decompress,
     openJobs: async () => (await import('./open-jobs.ts')).openJobs,
     peerLinks: async () => (await import('../net/peers/peer-links.ts')).PeerLinks,

@@ -46,6 +46,7 @@ import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
 import { moveOptions } from './move-options.ts'
 import { openListener } from './open-listener.ts'
+import type { OpenMonitor, openMonitor } from './open-monitor.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
 import { PartitionFactory } from './partition-factory.ts'
@@ -119,7 +120,7 @@ export function reactorProgram (
       const isOff = context.init.config.securityMode === 'off'
       const security = isOff ? undefined : (await import('./reactor-security.ts')).openSecurity(context, ports)
       const tls = await ports.openTls?.(security?.audit ?? noAudit)
-      return new Reactor(context, ports, security, tls).program()
+      return new Reactor(context, ports, security, tls).program(await ports.loadMonitor?.())
     }
   }
 }
@@ -158,6 +159,7 @@ class Reactor {
   /** Set only on the thread that runs the in-memory coordinator. */
   #groups: GroupsInMemory | undefined
   #wheel: TimingWheelActor | undefined
+  #monitor: OpenMonitor | undefined
   #draining = false
   /** Set if this version of the broker is too old for its cluster. */
   #unfit: Unstartable | undefined
@@ -267,8 +269,9 @@ class Reactor {
     })
   }
 
-  program (): RunningProgram {
-    const { clock } = this.#ports
+  program (monitor: typeof openMonitor | undefined): RunningProgram {
+    const { clock, disk } = this.#ports
+    this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, () => {
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
@@ -314,6 +317,7 @@ class Reactor {
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
+        await this.#monitor?.close()
         await this.#journals?.close()
         await this.#scans.close()
         await this.#cleaners.close()
@@ -381,6 +385,7 @@ class Reactor {
       sockets: this.#ports.sockets
     })
     gateway.attach(this.#kafka)
+    gateway.monitor = this.#monitor
     this.#jobs = undefined
     return gateway
   }
@@ -455,6 +460,7 @@ class Reactor {
   async #drain (): Promise<void> {
     const { clock } = this.#ports
     this.#draining = true
+    this.#monitor?.stop()
     const given = this.#context.init.raftAddress === undefined ? 0 : await this.#leave()
     const end = clock.monotonicMs() + drainMs
     if (given > 0) await this.#linger()

@@ -4,6 +4,7 @@ import { isClientFile } from '../base/config/config-file.ts'
 import { settingFlag, settingNames } from '../base/config/config.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
 import { addAclCommands } from './acl/acl-program.ts'
+import { addAlertsCommands } from './alerts/alerts-program.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
 import { addClusterCommands } from './cluster/cluster-program.ts'
@@ -24,6 +25,7 @@ import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addProfileCommands } from './profiles/profile-program.ts'
 import { addQuotaCommands } from './quota/quota-program.ts'
 import { addSecurityCommands } from './security/security-program.ts'
+import { addTopCommand } from './top/top-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
@@ -71,6 +73,8 @@ export function buildProgram (): Command {
   addDlqCommands(program)
   addTransactionCommands(program)
   addJobsCommands(program)
+  addTopCommand(program)
+  addAlertsCommands(program)
   addSecurityCommands(program)
   addUserCommands(program)
   addAclCommands(program)

@@ -79,6 +79,14 @@ export interface Disk {
   removeFolder(path: string): Promise<void>
   /** Returns the free space that is available to this process. */
   freeBytes(path: string): Promise<number>
+  /** Absent if the disk has no fixed size. */
+  usage?(path: string): Promise<DiskUsage>
+}
+
+/** The space that only a privileged process can use counts as neither used nor free, as in `df`. */
+export interface DiskUsage {
+  readonly usedBytes: number
+  readonly freeBytes: number
 }
 
 export function errorCode (error: unknown): string | undefined {
@@ -485,8 +493,12 @@ export class RealDisk implements Disk {
   }
 
   async freeBytes (path: string): Promise<number> {
-    const space = await this.#rest<fs.StatsFs>(done => fs.statfs(path, done))
-    return space.bavail * space.bsize
+    return (await this.usage(path)).freeBytes
+  }
+
+  async usage (path: string): Promise<DiskUsage> {
+    const { blocks, bfree, bavail, bsize } = await this.#rest<fs.StatsFs>(done => fs.statfs(path, done))
+    return { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize }
   }
 
   /**

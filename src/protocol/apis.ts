@@ -6,6 +6,7 @@ import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts'
 import { alterClientQuotas } from './apis/alter-client-quotas.ts'
 import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
+import { alterSilence } from './apis/alter-silence.ts'
 import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
 import { closeConnection } from './apis/close-connection.ts'
@@ -23,10 +24,12 @@ import { deleteGroups } from './apis/delete-groups.ts'
 import { deleteRecords } from './apis/delete-records.ts'
 import { deleteTopics } from './apis/delete-topics.ts'
 import { describeAcls } from './apis/describe-acls.ts'
+import { describeAlerts } from './apis/describe-alerts.ts'
 import { describeClientQuotas } from './apis/describe-client-quotas.ts'
 import { describeCluster } from './apis/describe-cluster.ts'
 import { describeConfigs } from './apis/describe-configs.ts'
 import { describeGroups } from './apis/describe-groups.ts'
+import { describeHistory } from './apis/describe-history.ts'
 import { describeLogDirs } from './apis/describe-log-dirs.ts'
 import { describeProducers } from './apis/describe-producers.ts'
 import { describeQuorum } from './apis/describe-quorum.ts'
@@ -74,6 +77,7 @@ import { saslAuthenticate } from './apis/sasl-authenticate.ts'
 import { saslHandshake } from './apis/sasl-handshake.ts'
 import { securityStatus } from './apis/security-status.ts'
 import { syncGroup } from './apis/sync-group.ts'
+import { testWebhooks } from './apis/test-webhooks.ts'
 import { txnOffsetCommit } from './apis/txn-offset-commit.ts'
 import { unregisterBroker } from './apis/unregister-broker.ts'
 import { updateFeatures } from './apis/update-features.ts'
@@ -154,6 +158,10 @@ export const apis = {
   closeConnection,
   listAudit,
   ownAcls,
+  describeHistory,
+  describeAlerts,
+  alterSilence,
+  testWebhooks,
   whoAmI,
   clusterStatus,
   drainBroker,

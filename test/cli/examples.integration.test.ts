@@ -8,13 +8,15 @@ import { RingMQ } from '../../src/index.ts'
 import { half, prepare } from '../broker/halves.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import { createTopic } from '../broker/requests.ts'
+import { Receiver } from '../monitor/receiver.ts'
 import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
 t.setTimeout(600_000)
 
-const broker = await openBroker(t)
+const receiver = await Receiver.open(t)
+const broker = await openBroker(t, { monitorIntervalMs: 1000, alertsWebhooks: [{ name: 'ops', url: receiver.url }] })
 const client = await openClient(t, broker)
 const prefix = (await createTopic(client, 'orders', 3, { 'ringmq.delay': 'true', 'ringmq.half.timeout.ms': '0' }))
   .slice(0, 8)
@@ -92,6 +94,10 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     )
     return { '0-17': (await Array.fromAsync(deadLetters.list())).at(-1)!.id }
   }],
+  [
+    /^alerts unsilence /,
+    async () => ({ '3f9c2a71b0de': (await sdk.admin().createSilence({ durationMs: 3_600_000 })).id })
+  ],
   [/^transactions describe /, async () => await openTransaction('billing-1')],
   [/^jobs (reserve|stats|peek|delete|bury|pause) /, async () => ({ 17: await putJob(), 18: await putJob() })],
   [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })],

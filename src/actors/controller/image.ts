@@ -140,7 +140,8 @@ export function clusterImage (
     controller: nodeOf(controller, state),
     self: self.nodeId,
     featureLevel: state.featureLevel,
-    ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs }
+    ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
+    ...state.silences.length === 0 ? {} : { silences: state.silences }
   }
 }
 

@@ -3,6 +3,7 @@ import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
 import type { Acl } from '../../base/domain/acl.ts'
+import type { Silence } from '../../base/domain/alert.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { SlotTable } from '../../base/domain/message-slots.ts'
 import type { SecurityEdit } from '../../security/edit.ts'
@@ -186,6 +187,19 @@ export interface SecurityAltered extends Reply, Outcome {
   readonly kind: 'security-altered'
   /** The result for each edit. Empty if the whole request failed. */
   readonly results: readonly SecurityResult[]
+}
+
+/**
+ * Stores a silence of alerts, or removes the one with its id if it ends when it starts. Since feature level 12. The
+ * reply is {@link SilenceAltered}.
+ */
+export interface AlterSilence extends Request {
+  readonly kind: 'alter-silence'
+  readonly silence: Silence
+}
+
+export interface SilenceAltered extends Reply, Outcome {
+  readonly kind: 'silence-altered'
 }
 
 /** The result for one partition of a request. */
@@ -518,6 +532,8 @@ export interface ClusterImage {
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */
   readonly brokerConfigs?: BrokerConfigs
+  /** The silences of alerts, of which some may have ended. Omitted if there are none. */
+  readonly silences?: readonly Silence[]
 }
 
 export interface PartitionImage {
@@ -604,6 +620,7 @@ export type ControllerRequest =
   CreatePartitions |
   AlterConfigs |
   AlterSecurity |
+  AlterSilence |
   AlterReassignments |
   ListReassignments |
   ElectLeaders |
@@ -625,6 +642,7 @@ export type ControllerReply =
   PartitionsCreated |
   ConfigsAltered |
   SecurityAltered |
+  SilenceAltered |
   ReassignmentsAltered |
   ReassignmentsListed |
   ElectionsHeld |

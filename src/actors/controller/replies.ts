@@ -72,6 +72,8 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       }
     case 'alter-security':
       return { kind: 'security-altered', ...problem, results: [] }
+    case 'alter-silence':
+      return { kind: 'silence-altered', ...problem }
     case 'alter-reassignments':
       return { kind: 'reassignments-altered', ...problem, results: [] }
     case 'list-reassignments':

@@ -248,6 +248,7 @@ export interface CommittedListed extends Reply {
 
 export interface CommittedGroup {
   readonly groupId: string
+  readonly members: number
   /**
    * The names of all topics that the members subscribe to. Null if the group has no members, or a subscription cannot
    * be parsed.

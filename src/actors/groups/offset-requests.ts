@@ -119,7 +119,8 @@ export class OffsetRequests {
       if (partitionCount > remaining) omitted++
       else {
         remaining -= partitionCount
-        groups.push({ groupId, subscribed: topicsRead(changed), topics: offsets.list() })
+        const members = changed?.members.length ?? 0
+        groups.push({ groupId, members, subscribed: topicsRead(changed), topics: offsets.list() })
       }
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)

@@ -32,6 +32,7 @@ import {
 } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import { OverdueWatch } from './overdue.ts'
 import { Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
 import type { PendingSpaceRead } from './disk-space.ts'
@@ -85,6 +86,7 @@ export class PendingMessages extends Pending {
   readonly #alarms: Alarms
   /** Whether responses are paused until the next turn, because there were too many requests for this one. */
   #isPaused = false
+  #overdue: OverdueWatch | undefined
   #delivered = 0
   #cancelled = 0
 
@@ -114,6 +116,13 @@ export class PendingMessages extends Pending {
       bytes,
       keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
     }
+  }
+
+  /** Returns how long a due message has been seen waiting on this leader. Call it once a second. */
+  measureOverdueMs (dateMs: number): number {
+    if (!this.isReady) this.#overdue = undefined
+    else this.#overdue ??= new OverdueWatch()
+    return this.#overdue?.measure(this.store!.rows, dateMs) ?? 0
   }
 
   override get isDelivering (): boolean {

@@ -49,16 +49,19 @@ export interface Alert {
 
 /** Keeps matching alerts from being sent to webhooks. They still fire and are listed. */
 export interface Silence {
+  /** Identifies the silence, in order to end it. */
   readonly id: string
   /** The name of a rule, or empty for all rules. */
   readonly rule: string
   /** The name of a broker, topic, group or tube, or empty for all. */
   readonly subject: string
+  /** The reason, for others to read. */
   readonly comment: string
   /** The principal that created the silence. */
   readonly author: string
-  /** Both times are milliseconds since 1970. */
+  /** The time of its creation, in milliseconds since 1970. */
   readonly startsAtMs: number
+  /** The time from which it has no effect. */
   readonly endsAtMs: number
 }
 

@@ -271,6 +271,11 @@ export const metrics = {
     'half_messages_in_doubt',
     'Half messages that an operator must decide, in partitions that this broker leads'
   ),
+  pendingOverdueSeconds: gauge(
+    'pending_overdue_seconds',
+    'How long a due message has been seen waiting for its delivery, in partitions that this broker leads',
+    { isMax: true }
+  ),
   pendingBytes: gauge('pending_bytes', 'Bytes of pending messages in partitions that this broker leads'),
   pendingKeptBytes: gauge('pending_kept_bytes', 'Bytes of files that are retained only for pending messages'),
   pendingDelivered: counter('pending_delivered_total', 'Pending messages delivered'),

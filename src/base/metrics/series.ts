@@ -7,7 +7,7 @@ export type SeriesScope = 'broker' | 'thread' | 'topic' | 'group' | 'tube'
 
 export interface SeriesKind {
   readonly unit: 'count' | 'count/s' | 'bytes' | 'bytes/s' | 'seconds' | 'ratio'
-  /** How the values of several brokers combine. A coarse sample is the mean for `sum`, and the largest for `max`. */
+  /** How the values of several brokers combine. A coarse sample is a mean, or with `max` the peak, except for rates. */
   readonly merge: 'sum' | 'max'
   readonly help: string
 }
@@ -66,3 +66,12 @@ export const scopeOf = (name: SeriesName): SeriesScope => name.slice(0, name.ind
 /** `now` is one fresh sample. The other two span an hour and a day at the default `monitor.interval`. */
 export const historyRanges = ['now', 'hour', 'day'] as const
 export type HistoryRange = (typeof historyRanges)[number]
+
+/** A gauge of /metrics whose values come from a sample. Its name lacks the prefix `ringmq_`. */
+export interface Gauge {
+  readonly name: string
+  readonly help: string
+  readonly label: string
+  /** The values by the value of the label, which is empty if the gauge has no label. */
+  readonly values: ReadonlyArray<readonly [string, number]>
+}

@@ -122,23 +122,32 @@ export class TopicMetrics {
 
 /** Returns the sums over all threads by topic, each in the order of {@link topicMetricList}. */
 export function sumTopicMetrics (shared: SharedArrayBuffer, threads: number): Map<TopicId, number[]> {
-  const words = new Float64Array(shared)
   const sums = new Map<TopicId, number[]>()
-  const threadWords = words.length / threads
-  for (let thread = 0; thread < threads; thread++) {
-    for (let at = thread * threadWords; at < (thread + 1) * threadWords - slotWords; at += slotWords) {
-      const topicId = idAt(words, at)
-      if (topicId === undefined) continue
-      const before = sums.get(topicId)
-      sums.set(topicId, declared.map(({ word }, index) => words[at + word]! + (before?.[index] ?? 0)))
-    }
-  }
+  for (let thread = 0; thread < threads; thread++) addTopicMetrics(sums, shared, thread, threads)
   return sums
 }
 
+/** Adds the values of one thread to such sums. */
+export function addTopicMetrics (
+  sums: Map<TopicId, number[]>,
+  shared: SharedArrayBuffer,
+  thread: number,
+  threads: number
+): void {
+  const words = new Float64Array(shared)
+  const threadWords = words.length / threads
+  for (let at = thread * threadWords; at < (thread + 1) * threadWords - slotWords; at += slotWords) {
+    const topicId = idAt(words, at)
+    if (topicId === undefined) continue
+    const before = sums.get(topicId)
+    sums.set(topicId, declared.map(({ word }, index) => words[at + word]! + (before?.[index] ?? 0)))
+  }
+}
+
+const idBytes = Buffer.alloc(4 * idWords)
+
 function idAt (words: Float64Array, at: number): TopicId | undefined {
-  const parts = words.subarray(at, at + idWords)
-  return parts.every(word => word === 0)
-    ? undefined
-    : [...parts].map(word => word.toString(16).padStart(8, '0')).join('') as TopicId
+  if (words[at] === 0 && words[at + 1] === 0 && words[at + 2] === 0 && words[at + 3] === 0) return undefined
+  for (let i = 0; i < idWords; i++) idBytes.writeUInt32BE(words[at + i]!, 4 * i)
+  return idBytes.toString('hex') as TopicId
 }

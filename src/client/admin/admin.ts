@@ -1,4 +1,5 @@
-/** The public API for topics, groups, users, ACLs and quotas. The first call loads the implementation. */
+/** The public API for topics, groups, users, ACLs, quotas and alerts. The first call loads the implementation. */
+import type { Silence } from '../../base/domain/alert.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { withoutUnit } from '../../base/config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
@@ -8,6 +9,7 @@ import { retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
+import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
@@ -58,7 +60,7 @@ export interface GroupDetails extends Group {
 
 const topicOptions = ['name', 'partitions', 'replicas', 'config'] as const satisfies ReadonlyArray<keyof NewTopic>
 
-/** Manages topics, consumer groups, users, ACLs and quotas. Every failure is a `RingMQError`. */
+/** Manages topics, consumer groups, users, ACLs, quotas and alerts. Every failure is a `RingMQError`. */
 export class Admin {
   readonly #load: () => Promise<OpenClient>
 
@@ -274,6 +276,33 @@ export class Admin {
     await this.#security(async admin => await admin.setQuotas(entity, values))
   }
 
+  /**
+   * Returns the firing and past alerts of all brokers, and the silences.
+   * @example const { firing } = await admin.listAlerts()
+   */
+  async listAlerts (): Promise<AlertList> {
+    const { firing, past, silences, incomplete } = await this.#read(async client =>
+      await (await monitorOf(client)).alerts()
+    )
+    return { firing, past, silences, incomplete }
+  }
+
+  /**
+   * Keeps alerts from being sent to webhooks for a while, for example during a deployment.
+   * @example const { id } = await admin.createSilence({ rule: 'GroupLagRising', subject: 'mails', durationMs: 600_000 })
+   */
+  async createSilence (silence: NewSilence): Promise<Silence> {
+    requireObject('silence', silence, "{ rule: 'BrokerDown', durationMs: 600_000 }")
+    const problem = optionsProblem(silence, ['durationMs', 'rule', 'subject', 'comment'])
+    if (problem !== undefined) throw problem
+    return await this.#run(async client => await (await monitorOf(client)).silence(silence))
+  }
+
+  /** Ends a silence. @throws RingMQError  RESOURCE_NOT_FOUND */
+  async deleteSilence (id: string): Promise<void> {
+    await this.#run(async client => await (await monitorOf(client)).unsilence(id))
+  }
+
   async #security<T> (work: (admin: SecurityAdmin) => Promise<T>): Promise<T> {
     return await this.#admit(async ({ router }) =>
       await work(new (await import('./security-admin.ts')).SecurityAdmin(router.cluster))
@@ -317,6 +346,10 @@ export class Admin {
       client.admission.leave(0)
     }
   }
+}
+
+async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
+  return new (await import('./monitor-admin.ts')).MonitorAdmin(router.cluster)
 }
 
 function requireTopic (name: string): void {

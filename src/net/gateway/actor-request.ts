@@ -7,6 +7,7 @@ import type { TransactionRequest, WriteMarkers } from '../../actors/transactions
 import type { AskPartition } from '../../replica/link-messages.ts'
 import type { RequestBody } from '../../runtime/actor.ts'
 import type { ClientsRequest } from './client-reports.ts'
+import type { QueryMonitor } from './monitor-queries.ts'
 import type { ReportSecurity } from './security-report.ts'
 
 export type ActorRequest = RequestBody<
@@ -18,5 +19,6 @@ export type ActorRequest = RequestBody<
   WriteMarkers |
   AskPartition |
   ClientsRequest |
+  QueryMonitor |
   ReportSecurity
 >

@@ -140,6 +140,21 @@ export function offlinePartitions (cluster: ClusterImage, topics: Iterable<Topic
   return count
 }
 
+/** Counts each broker's replicas that are out of sync with a leader. Replicas that are being added do not count. */
+export function replicasBehindByBroker (topics: Iterable<TopicImage>): Map<NodeId, number> {
+  const counts = new Map<NodeId, number>()
+  for (const { partitions } of topics) {
+    for (const partition of partitions) {
+      const { leader, isr, adding } = partition
+      if (leader === noNode || !isUnderReplicated(partition)) continue
+      for (const node of holdersOf(partition)) {
+        if (!isr.includes(node) && !adding.includes(node)) counts.set(node, (counts.get(node) ?? 0) + 1)
+      }
+    }
+  }
+  return counts
+}
+
 function liveBrokers ({ brokers }: ClusterImage): Set<NodeId> {
   return new Set(brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId))
 }

@@ -37,6 +37,7 @@ import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MetadataCache } from './metadata-cache.ts'
+import type { MonitorQuery, MonitorResponded, QueryMonitor } from './monitor-queries.ts'
 import type { QuotaReport, Quotas } from './quotas.ts'
 import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
 import type { Rights } from './rights.ts'
@@ -140,6 +141,8 @@ export class Gateway implements Actor {
   quotas: Quotas | undefined
   /** Set while a server handles a request of a client whose connection can move to another thread. */
   tally: RequestTally | undefined
+  /** The history and the alerts. Set only on thread 0, and only if they are on. */
+  monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -236,6 +239,9 @@ export class Gateway implements Actor {
       case 'list-audit':
         this.#respondAboutClients(message as ClientsRequest)
         break
+      case 'query-monitor':
+        this.#queryMonitor(message as QueryMonitor)
+        break
       case 'network-timer':
         ;(message as NetworkTimer).waiter.timeUp()
         break
@@ -277,6 +283,13 @@ export class Gateway implements Actor {
   #respondAboutClients (request: ClientsRequest): void {
     const clients = (): ConnectedClient[] => this.#servers.flatMap(server => server.clients?.() ?? [])
     this.#out.tell<ClientsReply>(request.replyTo, respondAboutClients(request, clients, this.audit, this.now))
+  }
+
+  #queryMonitor ({ query, replyTo, correlation }: QueryMonitor): void {
+    const respond = (body: object | null): void =>
+      this.tell<MonitorResponded>(replyTo, { kind: 'monitor-responded', correlation, body })
+    if (this.monitor === undefined) respond(null)
+    else this.monitor.respond(query).then(respond, () => this.tell(replyTo, undeliverable(correlation, 'restarting')))
   }
 
   // ---- requests

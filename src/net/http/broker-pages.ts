@@ -1,6 +1,9 @@
 /** Collects the data for /health, /metrics and /cluster/status from the counters of all threads and the gateway. */
+import { noNode } from '../../actors/controller/messages.ts'
 import type { BrokerConfig } from '../../base/config/config.ts'
+import { holdsDeadLetters } from '../../base/domain/dead-letters.ts'
 import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import type { Gauge } from '../../base/metrics/series.ts'
 import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import { apis } from '../../protocol/apis.ts'
 import {
@@ -11,12 +14,16 @@ import {
   ownPartitions
 } from '../gateway/cluster-status.ts'
 import type { Gateway } from '../gateway/gateway.ts'
+import { monitorHost, type MonitorResponded } from '../gateway/monitor-queries.ts'
 import { GroupLagReader } from './group-lag.ts'
 import { type Health, healthOf, readinessOf } from './health.ts'
 import type { GuardedRequest, Rejection } from './http-guard.ts'
 import type { HttpPages } from './http-server.ts'
 import { type MetricsPage, metricsPage } from './metrics-page.ts'
 import { readTubes } from './tube-counts.ts'
+
+/** The longest wait for thread 0. The metrics page must still load when part of the broker hangs. */
+const monitorMsMax = 1000
 
 export interface PageOptions {
   readonly config: BrokerConfig
@@ -76,11 +83,26 @@ export class BrokerPages implements HttpPages {
       const topic = metadata.byId(topicId)
       if (topic !== undefined) topics.set(topic.name, values)
     }
-    const [groups, tubes] = await Promise.all([this.#groupLag.read(), readTubes(this.#gateway, config.metricsTubes)])
+    const [groups, tubes, sampled] = await Promise.all([
+      this.#groupLag.read(),
+      readTubes(this.#gateway, config.metricsTubes),
+      this.#gateway.callAsync(monitorHost, { kind: 'query-monitor', query: { what: 'gauges' } }, monitorMsMax)
+    ])
     const isController = metadata.cluster.controller === broker.nodeId
     const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
     const partitions = { ...this.ownPartitions(), offline: offlinePartitions(metadata.cluster, metadata.topics()) }
-    return await metricsPage(counters, apiName, { version, isController, partitions, topics, slots, groups, tubes })
+    return await metricsPage(counters, apiName, {
+      version,
+      isController,
+      knowsController: metadata.cluster.controller !== noNode,
+      partitions,
+      topics,
+      deadLetterTopics: [...metadata.topics()].filter(holdsDeadLetters).map(({ name }) => name),
+      slots,
+      groups,
+      tubes,
+      sampled: (sampled as Partial<MonitorResponded<Gauge[]>>).body ?? []
+    })
   }
 
   clusterStatus (): object {

@@ -46,7 +46,7 @@ export class GroupLagReader {
 
   async #read (): Promise<GroupLags> {
     const { groups, omitted } = await this.#committed()
-    const read = groups.map(group => ({ groupId: group.groupId, topics: this.#topicsOf(group) })).filter(({ topics }) =>
+    const read = groups.map(group => ({ ...group, topics: this.#topicsOf(group) })).filter(({ topics }) =>
       topics.length > 0
     )
     const wanted = new Map<PartitionImage, WantedPartition>()
@@ -57,8 +57,9 @@ export class GroupLagReader {
     }
     const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
     return {
-      groups: read.map(({ groupId, topics }) => ({
+      groups: read.map(({ groupId, members, topics }) => ({
         groupId,
+        members,
         topics: topics.map(committed => lagOf(committed, ranges))
       })),
       omitted
@@ -106,6 +107,7 @@ function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<Partitio
     return {
       index,
       committed,
+      end: range?.end,
       lag: range === undefined ? undefined : Math.max(0, range.end - Math.max(committed, range.start))
     }
   })

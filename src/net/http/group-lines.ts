@@ -9,6 +9,7 @@ export interface GroupLags {
 
 export interface GroupLag {
   readonly groupId: string
+  readonly members: number
   readonly topics: readonly TopicLag[]
 }
 
@@ -17,8 +18,9 @@ export interface TopicLag {
   readonly partitions: ReadonlyArray<{
     readonly index: number
     readonly committed: number
-    /** Undefined if the partition's leader did not respond. */
+    /** Both are undefined if the partition's leader did not respond. */
     readonly lag: number | undefined
+    readonly end?: number | undefined
   }>
 }
 
@@ -29,8 +31,10 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
     'ringmq_consumergroup_lag_sum',
     'Messages that a consumer group has not read, in all its partitions'
   )
-  for (const { groupId, topics } of groups) {
+  let sizes = metricHead('ringmq_consumergroup_members', 'Members of a consumer group')
+  for (const { groupId, members, topics } of groups) {
     const group = `consumergroup="${escapedLabel(groupId)}"`
+    sizes += `ringmq_consumergroup_members{${group}} ${members}\n`
     let sum = 0
     for (const { topic, partitions } of topics) {
       const labels = `{${group},topic="${escapedLabel(topic)}",partition=`
@@ -43,7 +47,7 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
     // A sum without some of its partitions would look as if the group had caught up.
     if (!Number.isNaN(sum)) sums += `ringmq_consumergroup_lag_sum{${group}} ${sum}\n`
   }
-  return offsets + lags + sums +
+  return offsets + lags + sums + sizes +
     metricHead(
       'ringmq_consumergroups_omitted',
       'Consumer groups coordinated here that are left out because of metrics.group_partitions'

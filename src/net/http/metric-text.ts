@@ -1,6 +1,15 @@
 /** Helpers for metrics with thousands of lines. These bypass prom-client, which would block the thread for too long. */
+import type { Gauge } from '../../base/metrics/series.ts'
+
 export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' = 'gauge'): string =>
   `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
 
 /** Escapes a label value for the Prometheus text format. */
 export const escapedLabel = (text: string): string => text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
+
+export function gaugeLines ({ name, help, label, values }: Gauge): string {
+  const lines = values.map(([key, value]) =>
+    `ringmq_${name}${label === '' ? '' : `{${label}="${escapedLabel(key)}"}`} ${value}\n`
+  )
+  return metricHead(`ringmq_${name}`, help) + lines.join('')
+}

@@ -4,9 +4,11 @@
  */
 import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
-import { topicMetricList } from '../../base/metrics/topic-metrics.ts'
+import { topicMetricList, topicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { OwnPartitions } from '../gateway/cluster-status.ts'
+import type { Gauge } from '../../base/metrics/series.ts'
 import { groupLines, type GroupLags } from './group-lines.ts'
+import { gaugeLines } from './metric-text.ts'
 import { type ShownTubes, tubeLines } from './tube-lines.ts'
 
 interface Sample {
@@ -19,6 +21,7 @@ interface Sample {
 export interface BrokerFacts {
   readonly version: string
   readonly isController: boolean
+  readonly knowsController: boolean
   readonly partitions: OwnPartitions & { readonly offline: number }
   /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
@@ -31,6 +34,9 @@ export interface BrokerFacts {
   readonly groups: GroupLags | undefined
   /** The tubes of the job queue, if this broker leads it; undefined if they are unavailable or disabled. */
   readonly tubes: ShownTubes | undefined
+  readonly deadLetterTopics: readonly string[]
+  /** The gauges of the newest sample for history and alerts; empty if these are off. */
+  readonly sampled: readonly Gauge[]
 }
 
 export interface MetricsPage {
@@ -86,6 +92,10 @@ export async function metricsPage (
     labels: {},
     value: Number(isController)
   }])
+  add('ringmq_controller_known', 'gauge', 'Whether this broker knows an active controller', [{
+    labels: {},
+    value: Number(facts.knowsController)
+  }])
   add('ringmq_offline_partitions', 'gauge', 'Partitions of the whole cluster that have no leader', [{
     labels: {},
     value: partitions.offline
@@ -108,6 +118,14 @@ export async function metricsPage (
       [...topics].map(([topic, values]) => ({ labels: { topic }, value: values[index]! }))
     )
   }
+  const records = topicMetricList.indexOf(topicMetrics.appendedRecords)
+  add(
+    'ringmq_dead_letters_total',
+    'counter',
+    'Dead letters appended by leaders on this broker, by their topic',
+    facts.deadLetterTopics.filter(topic => topics.has(topic))
+      .map(topic => ({ labels: { topic }, value: topics.get(topic)![records]! }))
+  )
   add(
     'ringmq_ordered_slots',
     'gauge',
@@ -128,7 +146,7 @@ export async function metricsPage (
   return {
     contentType: registry.contentType,
     text: await registry.metrics() + (groups === undefined ? '' : groupLines(groups)) +
-      (tubes === undefined ? '' : tubeLines(tubes))
+      (tubes === undefined ? '' : tubeLines(tubes)) + facts.sampled.map(gaugeLines).join('')
   }
 }
 

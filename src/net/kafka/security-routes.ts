@@ -1,7 +1,13 @@
-/** The handlers of the APIs for users, ACLs, quotas, connections, the audit log and the security status. */
+/** The handlers of the APIs for users, ACLs, quotas, connections, the audit log, the security status and alerts. */
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
 import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/client-quotas.ts'
 import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/clients.ts'
+import {
+  handleAlterSilence,
+  handleDescribeAlerts,
+  handleDescribeHistory,
+  handleTestWebhooks
+} from './requests/monitor.ts'
 import { handleExplainAccess, handleOwnAcls, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
 import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/users.ts'
 
@@ -13,6 +19,10 @@ export const securityRoutes = {
   listAudit: handleListAudit,
   explainAccess: handleExplainAccess,
   securityStatus: handleSecurityStatus,
+  describeHistory: handleDescribeHistory,
+  describeAlerts: handleDescribeAlerts,
+  alterSilence: handleAlterSilence,
+  testWebhooks: handleTestWebhooks,
   describeAcls: handleDescribeAcls,
   createAcls: handleCreateAcls,
   deleteAcls: handleDeleteAcls,

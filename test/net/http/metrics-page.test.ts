@@ -10,6 +10,9 @@ const facts = {
   topics: new Map([['orders', [1, 2, 3, 9, 0]]]),
   slots: new Map(),
   groups: undefined,
+  knowsController: true,
+  deadLetterTopics: [],
+  sampled: [],
   tubes: undefined
 }
 
@@ -72,7 +75,10 @@ t.test('consumer groups: names of users are escaped; a sum needs all partitions'
     partitions: lags.map((lag, index) => ({ index, committed: 7, lag }))
   }]
   const groups = {
-    groups: [{ groupId: 'a "b"\\\n{c}', topics: lags(3, 4) }, { groupId: 'half', topics: lags(3, undefined) }],
+    groups: [
+      { groupId: 'a "b"\\\n{c}', members: 2, topics: lags(3, 4) },
+      { groupId: 'half', members: 0, topics: lags(3, undefined) }
+    ],
     omitted: 2
   } as GroupLags
   const { text } = await metricsPage(createMetrics(1), () => undefined, { ...facts, groups })
@@ -85,6 +91,8 @@ t.test('consumer groups: names of users are escaped; a sum needs all partitions'
     'ringmq_consumergroup_lag{consumergroup="a \\"b\\"\\\\\\n{c}",topic="orders",partition="1"} 4',
     'ringmq_consumergroup_lag{consumergroup="half",topic="orders",partition="0"} 3',
     'ringmq_consumergroup_lag_sum{consumergroup="a \\"b\\"\\\\\\n{c}"} 7',
+    'ringmq_consumergroup_members{consumergroup="a \\"b\\"\\\\\\n{c}"} 2',
+    'ringmq_consumergroup_members{consumergroup="half"} 0',
     'ringmq_consumergroups_omitted 2'
   ])
 })

@@ -132,6 +132,15 @@ const clusterCases = [
   ...casesOf('closeConnection', { unknown: { needs: ['Cluster Alter'], request: () => ({ thread: 0, id: 'k0.0' }) } }),
   ...casesOf('listAudit', { all: { needs: ['Cluster Alter'], request: () => ({ search: '', limit: 1 }) } }),
   ...casesOf('ownAcls', { oneself: { needs: [], request: () => ({}) } }),
+  ...casesOf('describeAlerts', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
+  ...casesOf('describeHistory', {
+    'of a broker': { needs: ['Cluster Describe'], request: () => ({ range: 'hour', names: ['broker.cpu'] }) },
+    'of all topics': { needs: [], request: () => ({ range: 'hour', names: ['topic.bytesIn'] }) }
+  }),
+  ...casesOf('alterSilence', {
+    'an unknown one': { needs: ['Cluster Alter'], request: () => ({ id: 'none', durationMs: 0 }) }
+  }),
+  ...casesOf('testWebhooks', { all: { needs: ['Cluster Alter'], request: () => ({}) } }),
   ...casesOf('whoAmI', { oneself: { needs: [], request: () => ({}) } }),
   ...casesOf('securityStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
   ...casesOf('explainAccess', {

@@ -35,6 +35,7 @@ import { metadataGroup } from './metadata-voters.ts'
 import { neededMoves, replicasLeft } from './mover.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
+import { decideSilence } from './silence-decisions.ts'
 import { decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
@@ -214,6 +215,10 @@ export class Active {
       case 'alter-security': {
         const { records, ...decided } = decideSecurity(request, state)
         return [records, { kind: 'security-altered', ...decided }]
+      }
+      case 'alter-silence': {
+        const [records, verdict] = splitVerdict(decideSilence(request.silence, state))
+        return [records, { kind: 'silence-altered', ...verdict }]
       }
       case 'alter-reassignments': {
         const { records, results } = decideReassignments(request, state)

@@ -2,6 +2,7 @@
  * The records of the metadata log. The meaning of a record never changes: new features add new kinds or optional
  * fields.
  */
+import type { Silence } from '../../../base/domain/alert.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -117,6 +118,13 @@ export interface SlotsTaken {
   readonly partitions: readonly number[]
 }
 
+/** Removes the silences of alerts that have these ids, and then adds others. Since feature level 12. */
+export interface SilencesChanged {
+  readonly kind: 'silences-changed'
+  readonly removed: readonly string[]
+  readonly added: readonly Silence[]
+}
+
 /** Raises the cluster to a feature level that all brokers support. */
 export interface FeatureFinalized {
   readonly kind: 'feature-finalized'
@@ -143,6 +151,7 @@ export type MetadataRecord =
   BrokerUnregistered |
   BrokerConfigChanged |
   SlotsTaken |
+  SilencesChanged |
   FeatureFinalized |
   ProducerIdsReserved |
   SecurityRecord

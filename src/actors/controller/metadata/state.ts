@@ -6,6 +6,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../base/config/replication-rates.ts'
+import type { Silence } from '../../../base/domain/alert.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
@@ -85,6 +86,8 @@ export interface MetadataTables {
   readonly brokerConfigs?: BrokerConfigs
   /** Omitted until the first user, ACL or quota is stored. */
   readonly security?: PackedSecurity
+  /** Omitted if empty. */
+  readonly silences?: readonly Silence[]
 }
 
 /**
@@ -128,6 +131,8 @@ export class MetadataState {
   featureLevel = firstFeatureLevel
   /** The stored broker settings. The object is replaced and never modified, because clones of this state share it. */
   brokerConfigs: BrokerConfigs = {}
+  /** The list is replaced and never modified, for the same reason. */
+  silences: readonly Silence[] = []
   security = new SecurityTables()
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
@@ -156,14 +161,14 @@ export class MetadataState {
       producerIdEnd,
       featureLevel,
       ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
+      ...this.silences.length === 0 ? {} : { silences: this.silences },
       ...this.security.version === 0 ? {} : { security: this.security.pack() }
     }
   }
 
   /** Replaces this state with that of a snapshot. */
-  load (
-    { topics, brokers, members, names, producerIdEnd, featureLevel, brokerConfigs = {}, security }: MetadataTables
-  ): void {
+  load (tables: MetadataTables): void {
+    const { topics, brokers, members, names, producerIdEnd, featureLevel, brokerConfigs = {}, security } = tables
     for (const map of [
       this.topics,
       this.brokers,
@@ -189,6 +194,7 @@ export class MetadataState {
     this.producerIdEnd = this.producerIdEndAtDeletion = producerIdEnd
     this.featureLevel = featureLevel
     this.brokerConfigs = brokerConfigs
+    this.silences = tables.silences ?? []
     this.security = security === undefined ? new SecurityTables() : SecurityTables.unpack(security)
   }
 
@@ -206,6 +212,7 @@ export class MetadataState {
     copy.producerIdEndAtDeletion = this.producerIdEndAtDeletion
     copy.featureLevel = this.featureLevel
     copy.brokerConfigs = this.brokerConfigs
+    copy.silences = this.silences
     copy.security = new SecurityTables(this.security)
     return copy
   }
@@ -304,6 +311,9 @@ export class MetadataState {
         return this.#configureBroker(String(record.nodeId), {})
       case 'broker-config-changed':
         return this.#configureBroker(record.broker, record.config)
+      case 'silences-changed':
+        this.silences = [...this.silences.filter(({ id }) => !record.removed.includes(id)), ...record.added]
+        return { brokers: true }
       case 'feature-finalized':
         this.featureLevel = Math.max(this.featureLevel, record.level)
         return { brokers: true }

@@ -12,6 +12,7 @@ import { configRules } from './config-rules.ts'
 import { pausingAfterDenials } from './denials.ts'
 import { groupRules } from './group-rules.ts'
 import { jobRules } from './job-rules.ts'
+import { monitorRules } from './monitor-rules.ts'
 import { recordRules } from './record-rules.ts'
 import { reviewSessions } from './revocation.ts'
 import type { Rule, Rules } from './rule.ts'
@@ -28,6 +29,7 @@ export const rules: Rules<GuardedApi> = {
   ...groupRules,
   ...transactionRules,
   ...clusterRules,
+  ...monitorRules,
   ...jobRules
 }
 

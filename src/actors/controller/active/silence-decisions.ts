@@ -1,0 +1,36 @@
+/** Decides on the silences of alerts. */
+import { ruleNames, type Silence, silenceLimits } from '../../../base/domain/alert.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { suggestion } from '../../../base/text/nearest.ts'
+import { consoleLevel } from '../../../base/versions.ts'
+import type { MetadataState } from '../metadata/state.ts'
+import type { Verdict } from './cluster-decisions.ts'
+
+const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
+
+/** The controller has no wall clock, so the start of the requested silence decides which others have ended. */
+export function decideSilence (silence: Silence, { featureLevel, silences }: MetadataState): Verdict {
+  if (featureLevel < consoleLevel) {
+    const cause = `silences need feature level ${consoleLevel}, and the cluster is at ${featureLevel}`
+    return denied(ErrorCode.UNSUPPORTED_VERSION, `${cause}; upgrade all brokers`)
+  }
+  const { id, startsAtMs: nowMs, endsAtMs } = silence
+  const removed = silences.filter(other => other.id === id || other.endsAtMs <= nowMs).map(other => other.id)
+  const isEnding = endsAtMs === nowMs
+  if (isEnding && !removed.includes(id)) return denied(ErrorCode.RESOURCE_NOT_FOUND, 'no silence has this id')
+  const problem = isEnding ? undefined : problemOf(silence, silences.length - removed.length)
+  if (problem !== undefined) return denied(ErrorCode.INVALID_REQUEST, problem)
+  const record = { kind: 'silences-changed', removed, added: isEnding ? [] : [silence] } as const
+  return { records: [record], errorCode: ErrorCode.NONE, errorMessage: null }
+}
+
+function problemOf ({ id, rule, subject, comment, startsAtMs, endsAtMs }: Silence, others: number): string | undefined {
+  const { countMax, textCharsMax, durationMsMax } = silenceLimits
+  if (!/^[\w-]{1,64}$/.test(id)) return 'the id of a silence has 1 to 64 letters, digits, "_" or "-"'
+  if (Math.max(rule.length, subject.length, comment.length) > textCharsMax) {
+    return `the subject and the comment of a silence may have ${textCharsMax} characters each`
+  }
+  if (rule !== '' && !ruleNames.some(name => name === rule)) return `${rule} is no rule${suggestion(rule, ruleNames)}`
+  if (endsAtMs < startsAtMs || endsAtMs - startsAtMs > durationMsMax) return 'a silence lasts from 1 ms to 366 days'
+  return others < countMax ? undefined : `a cluster holds at most ${countMax} silences; end some first`
+}

@@ -1,0 +1,31 @@
+/**
+ * Finds a due message that is not being delivered. It inspects the rows instead of the queue of deliveries, so it also
+ * notices a message that the timing wheel never reported, or whose body cannot be read.
+ */
+import { RowState, type Rows } from '../../pending/rows.ts'
+
+/** A search visits all rows within this many calls, and at least `rowsPerCallMin` in each. */
+const callsPerSearch = 30
+const rowsPerCallMin = 64
+
+export class OverdueWatch {
+  #next = 0
+  /** A row that was found due. Its time counts from then, because a producer may give a due time in the past. */
+  #found: { readonly row: number, readonly id: number, readonly atMs: number } | undefined
+
+  /** Returns how long a due message has been seen waiting. Call it once a second. */
+  measure (rows: Rows, dateMs: number): number {
+    const isDue = (row: number): boolean => rows.state(row) === RowState.waiting && rows.due(row) <= dateMs
+    const found = this.#found
+    if (found !== undefined && found.row < rows.end && isDue(found.row) && rows.id(found.row) === found.id) {
+      return Math.max(0, dateMs - found.atMs)
+    }
+    this.#found = undefined
+    const count = Math.min(rows.end, Math.max(rowsPerCallMin, Math.ceil(rows.end / callsPerSearch)))
+    for (let visited = 0; visited < count && this.#found === undefined; visited++) {
+      const row = this.#next = this.#next + 1 < rows.end ? this.#next + 1 : 0
+      if (isDue(row)) this.#found = { row, id: rows.id(row), atMs: dateMs }
+    }
+    return 0
+  }
+}

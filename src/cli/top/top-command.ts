@@ -1,0 +1,86 @@
+/** Implements `top`: reads fresh samples from all brokers, and redraws the terminal. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MonitorAdmin } from '../../client/admin/monitor-admin.ts'
+import { isDenial } from '../../client/errors/broker-error.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { printJson, printNote } from '../terminal/output.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
+import { parseSpan, reject } from '../terminal/times.ts'
+import { type Screen, screenOf, type SectionName, shownSeries, type Snapshot, snapshotOf } from './top-view.ts'
+
+export interface TopFlags extends ClientFlags {
+  readonly interval?: string
+  readonly once?: boolean
+}
+
+const viewKeys: Readonly<Record<string, SectionName | undefined>> = {
+  a: undefined,
+  t: 'topics',
+  g: 'groups',
+  j: 'tubes'
+}
+/** In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
+const quitKeys = ['q', '\x03', '\x04']
+/** These switch to the alternate screen, without a cursor and without line wrapping, and back. */
+const [enter, leave] = ['\x1b[?1049h\x1b[?25l\x1b[?7l', '\x1b[?7h\x1b[?25h\x1b[?1049l']
+
+export async function top ({ cluster }: Session, { interval = '2s', once, json }: TopFlags): Promise<void> {
+  const intervalMs = parseSpan('--interval', interval)
+  if (intervalMs < 100 || intervalMs > 3_600_000) reject('--interval', interval, 'from 100ms to 1h')
+  const admin = new MonitorAdmin(cluster)
+  const read = async (): Promise<Snapshot> => {
+    const [{ series, incomplete }, alerts] = await Promise.all([
+      admin.history({ names: shownSeries, range: 'now' }),
+      // A user who may not describe the cluster still sees the own topics.
+      admin.alerts().catch(error => isDenial(error) ? undefined : Promise.reject(error))
+    ])
+    return snapshotOf(series, alerts?.firing ?? [], incomplete)
+  }
+  const first = await read()
+  if (json === true) return printJson(first)
+  if (once !== true && process.stdout.isTTY && process.env.TERM !== 'dumb') return await follow(first, read, intervalMs)
+  console.log(screenOf(first).join('\n'))
+  for (const { detail } of first.incomplete) printNote(`ringmq: no response from ${detail}`)
+}
+
+async function follow (snapshot: Snapshot, read: () => Promise<Snapshot>, intervalMs: number): Promise<void> {
+  const { stdin, stdout } = process
+  const stop = new StopSignal()
+  const quit = new AbortController()
+  const signal = AbortSignal.any([stop.signal, quit.signal])
+  const ended = new Promise<undefined>(resolve => signal.addEventListener('abort', () => resolve(undefined)))
+  let only: SectionName | undefined
+  let failure: string | undefined
+  const draw = (): void => {
+    const screen: Screen = { columns: stdout.columns || 80, rows: stdout.rows || 24, only, failure }
+    stdout.write(`\x1b[H${screenOf(snapshot, screen).map(line => `\x1b[2K${line}`).join('\r\n')}\x1b[J`)
+  }
+  const onKeys = (keys: Buffer): void => {
+    for (const key of keys.toString()) {
+      if (quitKeys.includes(key)) quit.abort()
+      else if (key in viewKeys) only = viewKeys[key]
+    }
+    draw()
+  }
+  stdout.on('resize', draw).write(enter)
+  if (stdin.isTTY) stdin.setRawMode(true).on('data', onKeys)
+  try {
+    while (!signal.aborted) {
+      draw()
+      await sleep(intervalMs, undefined, { signal }).catch(() => {})
+      try {
+        snapshot = (signal.aborted ? undefined : await Promise.race([read(), ended])) ?? snapshot
+        failure = undefined
+      } catch (error) {
+        // The screen outlasts a restart of the brokers.
+        if (!(error instanceof RingMQError)) throw error
+        failure = error.message
+      }
+    }
+  } finally {
+    if (stdin.isTTY) stdin.off('data', onKeys).setRawMode(false).pause()
+    stdout.off('resize', draw).write(leave)
+    stop.release()
+  }
+}

@@ -1,0 +1,181 @@
+/** The requests for history, alerts, silences and webhooks. Each broker has its own part, so most go to all. */
+import { systemClock } from '../../base/clock.ts'
+import { type Silence, silenceLimits } from '../../base/domain/alert.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { brokerIdOf } from '../../base/domain/thread-node.ts'
+import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { consoleLevel } from '../../base/versions.ts'
+import type { RequestToWrite } from '../../protocol/api.ts'
+import { alterSilence } from '../../protocol/apis/alter-silence.ts'
+import { describeAlerts } from '../../protocol/apis/describe-alerts.ts'
+import { describeCluster } from '../../protocol/apis/describe-cluster.ts'
+import { describeHistory } from '../../protocol/apis/describe-history.ts'
+import { testWebhooks } from '../../protocol/apis/test-webhooks.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { type OwnFeature, requestExtension } from '../cluster/extension-apis.ts'
+import { beforeDeadline, retrying } from '../deadlines.ts'
+import { BrokerError, check, isDenial, type Needs } from '../errors/broker-error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
+
+const feature: OwnFeature = { name: 'history and alerts', level: consoleLevel }
+/** One frozen broker must not hide the alerts of the others. A test of webhooks takes up to 5 s. */
+const brokerMsMax = 8000
+
+/** A broker whose part is missing from a result. */
+export interface MissingPart {
+  /** The code of the error, such as `BROKER_NOT_AVAILABLE`. */
+  readonly code: string
+  /** Names the broker and the cause. */
+  readonly detail: string
+}
+
+/** The result of `admin.listAlerts`. */
+export interface AlertList {
+  /** Critical alerts first, then the newest. */
+  readonly firing: readonly ListedAlert[]
+  /** The most recently resolved first. */
+  readonly past: readonly ListedAlert[]
+  /** The silences that have not ended. */
+  readonly silences: readonly Silence[]
+  /** The brokers that did not respond, and whose alerts are therefore missing. */
+  readonly incomplete: readonly MissingPart[]
+}
+
+export interface HistoryQuery {
+  readonly names: readonly SeriesName[]
+  readonly range: HistoryRange
+  readonly key?: string | undefined
+  /** The id of the only broker to ask. */
+  readonly broker?: number | undefined
+  readonly byBroker?: boolean | undefined
+}
+
+/** A silence to create with `admin.createSilence`. */
+export interface NewSilence {
+  /** How long the silence lasts; at most 366 days. */
+  readonly durationMs: number
+  /** The name of a rule, such as `BrokerDown`; all rules by default. */
+  readonly rule?: string | undefined
+  /** The name of a broker, topic, group or tube; all by default. */
+  readonly subject?: string | undefined
+  /** The reason, for others to read. */
+  readonly comment?: string | undefined
+}
+
+interface Outcome {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+export class MonitorAdmin {
+  readonly #cluster: Cluster
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  async history ({ names, range, key, broker, byBroker = false }: HistoryQuery) {
+    const right = key === undefined ? undefined : ['Describe', key] as const
+    const isOfTopic = names.some(name => name.startsWith('topic.'))
+    const { responses, incomplete } = await this.#askAll(
+      async id => await requestExtension(await this.#cluster.to(id), describeHistory, { names, range, key }, feature),
+      { cluster: 'Describe', ...right && { group: right, [isOfTopic ? 'topic' : 'tube']: right } },
+      broker
+    )
+    const [first] = responses.values()
+    for (const [id, { stepMs }] of responses) {
+      if (range === 'now' || stepMs === first!.stepMs) continue
+      responses.delete(id)
+      incomplete.push({ code: 'INVALID_CONFIG', detail: `broker ${id} has another monitor.interval than the first` })
+    }
+    const omitted = responses.values().reduce((sum, { omitted }) => sum + omitted, 0)
+    return { ...mergeHistories(responses, range, byBroker), omitted, incomplete }
+  }
+
+  async alerts () {
+    const { responses, incomplete } = await this.#askAll(
+      async id => await requestExtension(await this.#cluster.to(id), describeAlerts, {}, feature),
+      { cluster: 'Describe' }
+    )
+    const all = [...responses.values()]
+    const { silences, rules } = all[0]!
+    const alerts = mergeAlerts(all.flatMap(({ alerts }) => alerts))
+    return { ...alerts, silences, rules, webhooks: all.flatMap(webhooksOf), incomplete }
+  }
+
+  async silence ({ durationMs, ...matching }: NewSilence): Promise<Silence> {
+    if (!Number.isSafeInteger(durationMs) || durationMs < 1 || durationMs > silenceLimits.durationMsMax) {
+      throw invalidArgument('the duration of a silence', durationMs, 'whole milliseconds from 1 to 366 days')
+    }
+    return (await this.#alter({ id: uuidHex(cryptoRandom).slice(0, 12), durationMs, ...matching }))[0]!
+  }
+
+  /** @throws BrokerError  RESOURCE_NOT_FOUND */
+  async unsilence (id: string): Promise<void> {
+    await this.#alter({ id, durationMs: 0 })
+  }
+
+  /** @throws BrokerError  RESOURCE_NOT_FOUND if no broker has such a webhook */
+  async testWebhooks (name?: string) {
+    const { responses, incomplete } = await this.#askAll(async id => {
+      const connection = await this.#cluster.openTo(id, brokerMsMax)
+      return await requestExtension(connection, testWebhooks, { name }, feature).finally(() => connection.close())
+    }, { cluster: 'Alter' })
+    const webhooks = [...responses.values()].flatMap(webhooksOf)
+    if (webhooks.length > 0) return { webhooks, incomplete }
+    const what = name === undefined ? 'a webhook' : 'a webhook of this name'
+    throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `no broker has ${what}; see the setting alerts.webhooks`)
+  }
+
+  async #alter (request: RequestToWrite<typeof alterSilence>): Promise<Silence[]> {
+    const cluster = this.#cluster
+    return await retrying(cluster.timeoutMs, async () => {
+      const response = await requestExtension(await cluster.any(), alterSilence, request, feature)
+      check(response.errorCode, response.errorMessage, { cluster: 'Alter', user: cluster.username })
+      return response.silences
+    }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+  }
+
+  /**
+   * Returns the responses by ascending broker id, and a line for each broker that gave none.
+   * @throws RingMQError  if a broker denies the request, or none responds
+   */
+  async #askAll<Response extends Outcome> (ask: (id: number) => Promise<Response>, needs: Needs, only?: number) {
+    const cluster = this.#cluster
+    const [{ brokers }] = await Promise.all([
+      (await cluster.any()).request(describeCluster, 2, { includeFencedBrokers: true }),
+      cluster.brokers()
+    ])
+    const asked = brokers.filter(({ brokerId: id }) => id === brokerIdOf(id) && (only ?? id) === id)
+      .sort((a, b) => a.brokerId - b.brokerId)
+    if (asked.length === 0) throw new BrokerError(ErrorCode.BROKER_ID_NOT_REGISTERED, 'there is no such broker')
+    const deadlineMs = systemClock.monotonicMs() + brokerMsMax
+    const results = await Promise.allSettled(asked.map(async ({ brokerId, isFenced }) => {
+      if (isFenced) throw new BrokerError(ErrorCode.BROKER_NOT_AVAILABLE, 'it is down', true)
+      const late = new BrokerError(ErrorCode.REQUEST_TIMED_OUT, 'it did not respond in time')
+      const response = await beforeDeadline(ask(brokerId), deadlineMs, late)
+      check(response.errorCode, response.errorMessage, { ...needs, user: cluster.username })
+      return response
+    }))
+    const responses = new Map<number, Response>()
+    const incomplete: MissingPart[] = []
+    for (const [index, result] of results.entries()) {
+      const { brokerId } = asked[index]!
+      if (result.status === 'fulfilled') responses.set(brokerId, result.value)
+      else if (!(result.reason instanceof RingMQError) || isDenial(result.reason)) throw result.reason
+      else incomplete.push({ code: result.reason.code, detail: `broker ${brokerId}: ${result.reason.message}` })
+    }
+    if (responses.size === 0) throw (results[0] as PromiseRejectedResult).reason
+    return { responses, incomplete }
+  }
+}
+
+function webhooksOf<Webhook extends { readonly lastSuccessMs: number }> (
+  { broker, webhooks }: { readonly broker: string, readonly webhooks: readonly Webhook[] }
+) {
+  return webhooks.map(({ lastSuccessMs, ...webhook }) => {
+    return { broker, ...webhook, lastSuccessMs: lastSuccessMs < 0 ? null : lastSuccessMs }
+  })
+}

@@ -1,0 +1,26 @@
+/** The routes for history, alerts, silences and webhooks. */
+import { seriesKinds } from '../../../base/metrics/series.ts'
+import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
+import { route } from '../route.ts'
+import { createSilence, deleteSilence, getHistory, listAlerts, testWebhooks } from '../schemas/monitoring.ts'
+
+export const monitoringRoutes = [
+  route(getHistory, async ({ cluster }, { query: { series: names, ...query } }) => {
+    const { series, ...history } = await new MonitorAdmin(cluster).history({ names, ...query })
+    return {
+      ...history,
+      series: series.map(({ values, ...one }) => {
+        const { unit, help } = seriesKinds[one.name]
+        return { ...one, unit, description: help, values }
+      })
+    }
+  }),
+  route(listAlerts, async ({ cluster }) => await new MonitorAdmin(cluster).alerts()),
+  route(
+    createSilence,
+    async ({ cluster }, { body: { duration, ...matching } }) =>
+      await new MonitorAdmin(cluster).silence({ durationMs: duration, ...matching })
+  ),
+  route(deleteSilence, async ({ cluster }, { params }) => await new MonitorAdmin(cluster).unsilence(params.id)),
+  route(testWebhooks, async ({ cluster }, { body }) => await new MonitorAdmin(cluster).testWebhooks(body.name))
+]

@@ -1,0 +1,48 @@
+/** The lines of /metrics that come from the monitor's newest sample, because no single thread can measure them. */
+import type { Gauge } from '../base/metrics/series.ts'
+import type { Monitor } from './monitor.ts'
+import type { Signal } from './sample.ts'
+
+type Exported = readonly [signal: Signal, name: string, label: string, help: string]
+
+const own: readonly Exported[] = [
+  ['broker.diskUsed', 'disk_used_ratio', '', 'Used share of the disk that holds the data folder'],
+  ['broker.diskFree', 'disk_free_bytes', '', 'Free space on the disk that holds the data folder'],
+  [
+    'group.lagSeconds',
+    'consumergroup_lag_seconds',
+    'consumergroup',
+    "Estimated age of a group's oldest unread message"
+  ],
+  ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Messages per second that a group commits']
+]
+
+/** All brokers have nearly the same values, but only those of the active controller are certain to be current. */
+const ofCluster: readonly Exported[] = [
+  ['isDown.broker', 'broker_down', 'broker', 'Whether a broker is fenced'],
+  ['behind.broker', 'broker_replicas_behind', 'broker', 'Replicas of a broker that are out of sync'],
+  ['topic.skew', 'topic_skew_ratio', 'topic', "Rate of an ordered topic's busiest partition over the others' mean"],
+  [
+    'busiestRate.topic',
+    'topic_busiest_partition_rate',
+    'topic',
+    "Messages per second of an ordered topic's busiest partition"
+  ]
+]
+
+export function gaugesOf ({ sample, firing, webhooks }: Monitor, isController: boolean): Gauge[] {
+  const sampled = [...own, ...isController ? ofCluster : []].map(([signal, name, label, help]) => {
+    return { name, label, help, values: [...sample?.signals.get(signal) ?? []].filter(([, value]) => value >= 0) }
+  })
+  return [...sampled, {
+    name: 'alerts_firing',
+    help: 'Firing alerts that this broker reports, by rule',
+    label: 'rule',
+    values: Array.from(Map.groupBy(firing, ({ rule }) => rule), ([rule, { length }]) => [rule, length])
+  }, {
+    name: 'webhook_failing',
+    help: 'Whether the last request to a webhook failed',
+    label: 'webhook',
+    values: webhooks.map(({ name, error }) => [name, Number(error !== null)])
+  }]
+}

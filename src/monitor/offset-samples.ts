@@ -1,0 +1,151 @@
+/** Turns readings of committed offsets and partition ends into the lag and rates of groups, and the skew of topics. */
+import { PartitionEnds } from './lag-ages.ts'
+import type { Sample } from './sample.ts'
+
+export interface GroupOffsets {
+  readonly groupId: string
+  readonly members: number
+  readonly topics: ReadonlyArray<{
+    readonly topic: string
+    /** `lag` and `end` are undefined if the partition's leader did not respond. */
+    readonly partitions: ReadonlyArray<
+      {
+        readonly index: number
+        readonly committed: number
+        readonly lag?: number | undefined
+        readonly end?: number | undefined
+      }
+    >
+  }>
+}
+
+interface GroupReading {
+  readonly members: number
+  readonly lag: number
+  readonly lagSeconds: number
+  /** The change of the lag within the step of {@link GroupWatch}. */
+  readonly growth: number
+  /** The sum of the committed offsets of each topic, and the number of its terms. */
+  readonly committed: ReadonlyMap<string, readonly [sum: number, partitions: number]>
+}
+
+export interface Offsets {
+  readonly monotonicMs: number
+  /** Undefined if the coordinators or leaders took too long. */
+  readonly groups: ReadonlyMap<string, GroupReading> | undefined
+  /** The end offsets of the partitions of ordered topics; NaN where the leader did not respond. */
+  readonly orderedEnds: ReadonlyMap<string, readonly number[]>
+}
+
+/** The number of earlier lags that are kept within one step. */
+const lagsPerStep = 10
+
+/** Remembers what the lag in seconds and the trend of the lag need from earlier readings. */
+export class GroupWatch {
+  readonly #stepMs: number
+  #ends = new Map<string, PartitionEnds[]>()
+  /** Oldest first. */
+  readonly #lags: Array<{ readonly atMs: number, readonly byGroup: ReadonlyMap<string, number> }> = []
+
+  constructor (stepMs: number) {
+    this.#stepMs = stepMs
+  }
+
+  /** @param pause  lets the thread do other work; it is called for each topic of each group */
+  async read (
+    groups: readonly GroupOffsets[],
+    nowMs: number,
+    pause: () => Promise<void> | undefined
+  ): Promise<Map<string, GroupReading>> {
+    const ends = await this.#observe(groups, nowMs, pause)
+    const lags = this.#lags
+    while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
+    const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
+    const readings = new Map<string, GroupReading>()
+    for (const { groupId, members, topics } of groups) {
+      const committed = new Map<string, readonly [number, number]>()
+      let [lag, ageMs] = [0, 0]
+      for (const { topic, partitions } of topics) {
+        committed.set(topic, [partitions.reduce((sum, one) => sum + one.committed, 0), partitions.length])
+        for (const { index, lag: own = NaN, end = NaN } of partitions) {
+          lag += own
+          if (own > 0) ageMs = Math.max(ageMs, ends.get(topic)![index]!.ageMs(end - own, nowMs))
+        }
+        await pause()
+      }
+      const growth = lag - (earlier?.get(groupId) ?? NaN)
+      readings.set(groupId, { members, lag, lagSeconds: Number.isNaN(lag) ? NaN : ageMs / 1000, growth, committed })
+    }
+    if (nowMs - (lags.at(-1)?.atMs ?? -Infinity) >= this.#stepMs / lagsPerStep) {
+      lags.push({ atMs: nowMs, byGroup: new Map(readings.entries().map(([groupId, { lag }]) => [groupId, lag])) })
+    }
+    return readings
+  }
+
+  /** Records the ends of the partitions that groups read, and forgets all others. */
+  async #observe (
+    groups: readonly GroupOffsets[],
+    nowMs: number,
+    pause: () => Promise<void> | undefined
+  ): Promise<Map<string, PartitionEnds[]>> {
+    const ends = new Map<string, PartitionEnds[]>()
+    for (const [topic, readers] of Map.groupBy(groups.flatMap(({ topics }) => topics), ({ topic }) => topic)) {
+      const known = this.#ends.get(topic) ?? []
+      ends.set(topic, known)
+      for (const [index, same] of Map.groupBy(readers.flatMap(({ partitions }) => partitions), ({ index }) => index)) {
+        const { end } = same[0]!
+        if (end === undefined) continue
+        known[index] ??= new PartitionEnds()
+        known[index].observe(end, same.reduce((unread, { lag }) => Math.min(unread, end - lag!), end), nowMs)
+      }
+      await pause()
+    }
+    return this.#ends = ends
+  }
+}
+
+/** @param before  undefined at the first reading, which gives no rates */
+export function sampleOffsets (sample: Sample, before: Offsets | undefined, after: Offsets): void {
+  const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
+  if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
+  sample.measured('busiestRate.topic')
+  for (const [topic, ends] of after.orderedEnds) {
+    const earlier = before?.orderedEnds.get(topic)
+    const rates = ends.map((end, index) => Math.max(0, end - (earlier?.[index] ?? NaN)) / seconds)
+    const busiest = rates.reduce((most, rate) => Math.max(most, rate))
+    const others = (rates.reduce((sum, rate) => sum + rate) - busiest) / (rates.length - 1)
+    sample.set('busiestRate.topic', busiest, topic)
+    // Idle partitions count as one message a second, which keeps the ratio finite.
+    sample.set('topic.skew', busiest / Math.max(others, 1), topic)
+  }
+}
+
+function sampleGroups (
+  sample: Sample,
+  before: Offsets['groups'],
+  after: NonNullable<Offsets['groups']>,
+  seconds: number
+): void {
+  sample.measured('group.lag')
+  let total = 0
+  for (const [group, { members, lag, lagSeconds, growth, committed }] of after) {
+    sample.set('group.members', members, group)
+    sample.set('group.lag', lag, group)
+    sample.set('group.lagSeconds', lagSeconds, group)
+    // A group without lag is not falling behind, whatever its earlier lag was.
+    sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)
+    const earlier = before?.get(group)?.committed
+    if (earlier === undefined) continue
+    let own = 0
+    for (const [topic, [sum, partitions]] of committed) {
+      const [earlierSum, earlierPartitions] = earlier.get(topic) ?? [0, 0]
+      // The first commit in a partition adds its whole offset to the sum, not only what was just read.
+      const rate = partitions === earlierPartitions ? Math.max(0, sum - earlierSum) / seconds : 0
+      sample.set('topic.messagesOut', (sample.get('topic.messagesOut', topic) || 0) + rate, topic)
+      own += rate
+    }
+    sample.set('group.messagesOut', own, group)
+    total += own
+  }
+  if (before !== undefined) sample.set('broker.messagesOut', total)
+}

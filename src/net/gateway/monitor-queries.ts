@@ -1,0 +1,30 @@
+/** The messages by which any thread queries the history and the alerts, which thread 0 holds. */
+import type { ActorId } from '../../base/domain/ids.ts'
+import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
+import type { Reply, Request } from '../../runtime/actor.ts'
+
+/** The network actor of thread 0. */
+export const monitorHost = 0 as ActorId
+
+export type MonitorQuery =
+  {
+    readonly what: 'history'
+    readonly range: HistoryRange
+    readonly names: readonly SeriesName[]
+    readonly key: string | null
+  } |
+  { readonly what: 'alerts' } |
+  { readonly what: 'test', readonly name: string | null } |
+  { readonly what: 'gauges' }
+
+/** The reply is {@link MonitorResponded}. */
+export interface QueryMonitor extends Request {
+  readonly kind: 'query-monitor'
+  readonly query: MonitorQuery
+}
+
+export interface MonitorResponded<Body = object> extends Reply {
+  readonly kind: 'monitor-responded'
+  /** Null if the monitor is off. */
+  readonly body: Body | null
+}

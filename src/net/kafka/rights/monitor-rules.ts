@@ -1,0 +1,52 @@
+/** The rules for the APIs of history and alerts. */
+import { clusterResource, Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../base/metrics/series.ts'
+import { audited, changeOf } from './changes.ts'
+import { cluster, group, named, type Need, needs, type Resource, shows, topic } from './needs.ts'
+import { chain, listing, type Request, type Rules, whole } from './rule.ts'
+
+const { Alter, Describe } = Operation
+
+/** The resource of a series, which its key names. */
+const resources: Readonly<Record<SeriesScope, Resource<string>>> = {
+  broker: cluster,
+  thread: cluster,
+  topic: named(topic, key => key),
+  group: named(group, key => key),
+  tube: named(topic, tubeResource)
+}
+
+/** A request without a key lists topics, groups or tubes, and so needs no right on them. */
+const describesSeries: Need<Request<'describeHistory'>> = (exchange, { names, key }, context) => {
+  for (const scope of new Set(names.filter(isSeriesName).map(scopeOf))) {
+    if (key === null && resources[scope] !== cluster) continue
+    const denial = needs(Describe, resources[scope])(exchange, key ?? '', context)
+    if (denial !== undefined) return denial
+  }
+  return undefined
+}
+
+export const monitorRules: Rules<'describeHistory' | 'describeAlerts' | 'alterSilence' | 'testWebhooks'> = {
+  describeHistory: chain<'describeHistory'>(
+    whole<'describeHistory'>(describesSeries, denial => denial),
+    listing<'describeHistory', 'series'>(
+      'series',
+      (exchange, { name, key }, context) =>
+        shows(Describe, resources[scopeOf(name as SeriesName)])(exchange, key, context)
+    )
+  ),
+  describeAlerts: whole(needs(Describe, cluster), denial => denial),
+  alterSilence: chain(
+    whole(needs(Alter, cluster), denial => denial),
+    audited(({ id, rule, subject, durationMs }) => {
+      const detail = durationMs === 0
+        ? `end silence ${id}`
+        : `silence ${id}: ${rule || 'all rules'} of ${subject || 'everything'} for ${durationMs} ms`
+      return [changeOf(cluster, clusterResource, detail)]
+    })
+  ),
+  testWebhooks: chain(
+    whole(needs(Alter, cluster), denial => denial),
+    audited(({ name }) => [changeOf(cluster, clusterResource, `test ${name ?? 'all webhooks'}`)])
+  )
+}

@@ -1,0 +1,27 @@
+/** Creates, replaces or ends a silence in the whole cluster. It needs Alter on the cluster, and feature level 12. */
+import { silenceFields } from '../alerts.ts'
+import { defineApi } from '../api.ts'
+import { array, int16, int32, int64, string } from '../schema.ts'
+
+export const alterSilence = defineApi({
+  key: 10052,
+  name: 'alterSilence',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** The client chooses the id, so that a retry creates no second silence. */
+    id: string(),
+    /** How long the silence lasts from now. 0 ends the silence with this id. */
+    durationMs: int64(),
+    rule: string().or(''),
+    subject: string().or(''),
+    comment: string().or('')
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    /** The silence as it was stored; empty if it was ended. */
+    silences: array(silenceFields).or([])
+  }
+})

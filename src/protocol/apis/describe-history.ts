@@ -1,0 +1,33 @@
+/**
+ * Reads samples from the history of the broker that is asked. A series needs Describe on its topic, group or tube, or
+ * on the cluster. Without a key, the response lists those that the client may see.
+ */
+import { defineApi } from '../api.ts'
+import { array, byteString, int16, int32, int64, string } from '../schema.ts'
+
+export const describeHistory = defineApi({
+  key: 10050,
+  name: 'describeHistory',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** `now`, `hour` or `day`. */
+    range: string(),
+    /** The names of the series, such as `topic.bytesIn`. Unknown names are ignored. */
+    names: array(string()),
+    /** The topic, group or tube, or null for all. It does not apply to the series of brokers and threads. */
+    key: string().nullable()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    /** The time of each series' last value, in milliseconds since 1970, and the time between two values. */
+    lastMs: int64().or(-1),
+    stepMs: int32().or(0),
+    /** The values are little-endian 32-bit floats, oldest first. NaN means that there is no sample. */
+    series: array({ name: string(), key: string(), values: byteString() }).or([]),
+    /** The number of series that the broker does not record because of `monitor.series`. */
+    omitted: int32().or(0)
+  }
+})
