@@ -1,6 +1,6 @@
 /** Writes a batch header in front of records that are already encoded. */
 import { crc32c } from '../base/encoding/crc32c.ts'
-import { batchMagic, batchPrefixBytes } from './record-batch.ts'
+import { batchMagic, batchPrefixBytes, setInt16, setInt32, setInt64 } from './record-batch.ts'
 
 export interface BatchHeader {
   readonly lastOffsetDelta: number
@@ -19,20 +19,19 @@ export interface BatchHeader {
  */
 export function writeHeader<Batch extends Uint8Array> (batch: Batch, header: BatchHeader): Batch {
   const { lastOffsetDelta, count, timestampMs, maxTimestampMs = timestampMs, attributes = 0, producer } = header
-  const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
-  view.setBigInt64(0, 0n)
-  view.setInt32(8, batch.length - batchPrefixBytes)
-  view.setInt32(12, -1)
-  view.setInt8(16, batchMagic)
-  view.setInt16(21, attributes)
-  view.setInt32(23, lastOffsetDelta)
-  view.setBigInt64(27, BigInt(timestampMs))
-  view.setBigInt64(35, BigInt(maxTimestampMs))
-  view.setBigInt64(43, BigInt(producer?.id ?? -1))
-  view.setInt16(51, producer?.epoch ?? -1)
-  view.setInt32(53, producer?.baseSequence ?? -1)
-  view.setInt32(57, count)
-  view.setUint32(17, crc32c(batch.subarray(21)))
+  setInt64(batch, 0, 0)
+  setInt32(batch, 8, batch.length - batchPrefixBytes)
+  setInt32(batch, 12, -1)
+  batch[16] = batchMagic
+  setInt16(batch, 21, attributes)
+  setInt32(batch, 23, lastOffsetDelta)
+  setInt64(batch, 27, timestampMs)
+  setInt64(batch, 35, maxTimestampMs)
+  setInt64(batch, 43, producer?.id ?? -1)
+  setInt16(batch, 51, producer?.epoch ?? -1)
+  setInt32(batch, 53, producer?.baseSequence ?? -1)
+  setInt32(batch, 57, count)
+  setInt32(batch, 17, crc32c(batch.subarray(21)))
   return batch
 }
 

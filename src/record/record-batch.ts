@@ -41,27 +41,38 @@ export const BatchFault = {
 } as const
 export type BatchFault = typeof BatchFault[keyof typeof BatchFault]
 
-function int16At (bytes: Uint8Array, at: number): number {
+export function int16At (bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 24 >> 16) | bytes[at + 1]!
 }
 
-function int32At (bytes: Uint8Array, at: number): number {
+export function int32At (bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!
 }
 
 const twoTo32 = 4294967296
 const highMax = 2 ** 21
 
-function int64At (bytes: Uint8Array, at: number): number {
+export function int64At (bytes: Uint8Array, at: number): number {
   const high = int32At(bytes, at)
   return high >= -highMax && high < highMax ? high * twoTo32 + (int32At(bytes, at + 4) >>> 0) : NaN
 }
 
-function setInt32 (bytes: Uint8Array, at: number, value: number): void {
+export function setInt16 (bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 8
+  bytes[at + 1] = value
+}
+
+export function setInt32 (bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >>> 24
   bytes[at + 1] = value >>> 16
   bytes[at + 2] = value >>> 8
   bytes[at + 3] = value
+}
+
+/** @param value  a safe integer */
+export function setInt64 (bytes: Uint8Array, at: number, value: number): void {
+  setInt32(bytes, at, Math.floor(value / twoTo32))
+  setInt32(bytes, at + 4, value | 0)
 }
 
 export const baseOffsetOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at)
@@ -99,15 +110,13 @@ export const isPlain = (bytes: Uint8Array, at: number): boolean => (bytes[at + 2
 
 /** Writes the two fields that the leader owns. The checksum stays valid. */
 export function stamp (bytes: Uint8Array, at: number, baseOffset: number, term: number): void {
-  setInt32(bytes, at, Math.floor(baseOffset / twoTo32))
-  setInt32(bytes, at + 4, baseOffset | 0)
+  setInt64(bytes, at, baseOffset)
   setInt32(bytes, at + 12, term)
 }
 
 /** Writes the maximum timestamp and updates the checksum. `bytes` must end where the batch ends. */
 export function setMaxTimestamp (bytes: Uint8Array, at: number, timestamp: number): void {
-  setInt32(bytes, at + 35, Math.floor(timestamp / twoTo32))
-  setInt32(bytes, at + 39, timestamp | 0)
+  setInt64(bytes, at + 35, timestamp)
   setInt32(bytes, at + 17, crc32c(bytes.subarray(at + 21)))
 }
 

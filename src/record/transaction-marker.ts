@@ -13,13 +13,24 @@
  */
 import { ControlType } from './control-types.ts'
 import { writeHeader } from './frame-records.ts'
-import { isControl, isTransactional, producerEpochOf, producerIdOf } from './record-batch.ts'
+import {
+  int16At,
+  int32At,
+  int64At,
+  isControl,
+  isTransactional,
+  producerEpochOf,
+  producerIdOf,
+  setInt16,
+  setInt32,
+  setInt64
+} from './record-batch.ts'
 
 const attributes = 0x30
 const typeAt = 68
 const termAt = 73
 const numberAt = 77
-const bytes = 86
+export const markerBytes = 86
 /** The record's fixed bytes. The lengths are zigzag varints, and therefore doubled. */
 const record = { start: 61, fields: [2 * 24, 0, 0, 0, 2 * 4, 0, 0, 0, 0, 2 * 14] }
 
@@ -33,17 +44,19 @@ export interface Marker {
   readonly coordinatorTerm: number
 }
 
-/** @param timestampMs  the leader's wall-clock time */
+/**
+ * @param timestampMs  the leader's wall-clock time
+ * @param batch        the memory for the marker: all zeros, or an earlier marker
+ */
 export function markerBatch (
   { producerId, epoch, number, isCommit, coordinatorTerm }: Marker,
-  timestampMs: number
+  timestampMs: number,
+  batch = new Uint8Array(markerBytes)
 ): Uint8Array {
-  const batch = new Uint8Array(bytes)
-  const view = new DataView(batch.buffer)
   batch.set(record.fields, record.start)
-  view.setInt16(typeAt, isCommit ? ControlType.commit : ControlType.abort)
-  view.setInt32(termAt, coordinatorTerm)
-  view.setBigInt64(numberAt, BigInt(number))
+  setInt16(batch, typeAt, isCommit ? ControlType.commit : ControlType.abort)
+  setInt32(batch, termAt, coordinatorTerm)
+  setInt64(batch, numberAt, number)
   return writeHeader(batch, {
     attributes,
     lastOffsetDelta: 0,
@@ -57,12 +70,11 @@ export const isMarker = (batch: Uint8Array, at: number): boolean => isControl(ba
 
 /** @param batch  a batch for which {@link isMarker} is true */
 export function markerOf (batch: Uint8Array): Marker {
-  const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
   return {
     producerId: producerIdOf(batch, 0),
     epoch: producerEpochOf(batch, 0),
-    number: Number(view.getBigInt64(numberAt)),
-    isCommit: view.getInt16(typeAt) === ControlType.commit,
-    coordinatorTerm: view.getInt32(termAt)
+    number: int64At(batch, numberAt),
+    isCommit: int16At(batch, typeAt) === ControlType.commit,
+    coordinatorTerm: int32At(batch, termAt)
   }
 }

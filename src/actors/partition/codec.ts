@@ -7,6 +7,7 @@ import type { MessageCodec } from '../../runtime/codec.ts'
 import { copyBytes } from '../../base/copy-bytes.ts'
 import type { AppendProblem } from '../../base/domain/append-problem.ts'
 import type { ActorId, Offset, Term } from '../../base/domain/ids.ts'
+import { readText, writeText } from '../../base/text/short-text.ts'
 import { type AbortedRange, noneAborted } from '../../log/aborted-range.ts'
 import type { Append, Appended, Fetch, Fetched, Unwatch } from './messages.ts'
 
@@ -36,9 +37,9 @@ const append: MessageCodec<Append> = {
     let flags = (delays === true ? appendFlags.delays : 0) | (prepares === true ? appendFlags.prepares : 0)
     copyBytes(records, bytes, offset + 16) // the one copy on the way to another thread
     if (transaction !== undefined) {
-      const id = Buffer.from(transaction.id)
-      bytes.set(id, offset + 16 + records.length)
-      flags |= appendFlags.transaction | (transaction.adds ? appendFlags.adds : 0) | id.length << idLengthShift
+      const idAt = offset + 16 + records.length
+      const idLength = writeText(transaction.id, bytes, idAt) - idAt
+      flags |= appendFlags.transaction | (transaction.adds ? appendFlags.adds : 0) | idLength << idLengthShift
     }
     view.setUint32(offset + 12, flags, true)
   },
@@ -55,7 +56,7 @@ const append: MessageCodec<Append> = {
       prepares: (flags & appendFlags.prepares) !== 0,
       transaction: (flags & appendFlags.transaction) === 0
         ? undefined
-        : { id: Buffer.from(bytes.subarray(end, offset + length)).toString(), adds: (flags & appendFlags.adds) !== 0 }
+        : { id: readText(bytes, end, flags >>> idLengthShift), adds: (flags & appendFlags.adds) !== 0 }
     }
   }
 }

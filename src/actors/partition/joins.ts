@@ -51,12 +51,13 @@ export interface JoinsOptions {
 
 /** The held batches of one producer id and epoch. */
 interface Join {
-  readonly key: string
   readonly producerId: number
   readonly epoch: number
   readonly transaction: NonNullable<Append['transaction']>
   readonly untilMs: number
   readonly held: Append[]
+  /** The correlation of the request in flight. */
+  correlation: number
   /**
    * Whether the request was repeated because the coordinator confirmed a transaction that had already ended. The
    * batches may belong to the next transaction.
@@ -67,9 +68,8 @@ interface Join {
 export class Joins {
   readonly #options: JoinsOptions
   readonly #state: PartitionState
-  readonly #joins = new Map<string, Join>()
-  /** The joins by the correlation of their in-flight request. */
-  readonly #inFlight = new Map<number, Join>()
+  /** There are few, and each lives for a moment, so searching a list is cheaper than keeping maps. */
+  readonly #joins: Join[] = []
   #isFull = false
 
   constructor (options: JoinsOptions) {
@@ -78,7 +78,7 @@ export class Joins {
   }
 
   get count (): number {
-    return this.#joins.size
+    return this.#joins.length
   }
 
   /**
@@ -101,18 +101,28 @@ export class Joins {
     const isFull = openCount >= producersMaxDefault || abortedCount >= abortedMax
     if (isFull && !this.#isFull) this.#options.metrics.rejectingTransactions(openCount, abortedCount)
     this.#isFull = isFull
-    if (isFull || !this.#options.capacity.take(records.length)) {
-      return this.#options.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
-    }
+    const copy = isFull ? undefined : this.#options.capacity.take(records) // the bytes are borrowed
+    if (copy === undefined) return this.#options.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
-    const key = `${producerId}/${epoch}/${transaction!.id}`
-    const held = { ...append, records: records.slice() } // the bytes are borrowed
-    const begun = this.#joins.get(key)
-    const join = begun ??
-      { key, producerId, epoch, transaction: transaction!, untilMs: now + heldMsMax, held: [], isRetried: false }
-    join.held.push(held)
-    if (begun !== undefined) return
-    this.#joins.set(key, join)
+    const held = { ...append, records: copy }
+    const begun = this.#joins.find(join =>
+      join.producerId === producerId && join.epoch === epoch && join.transaction.id === transaction!.id
+    )
+    if (begun !== undefined) {
+      begun.held.push(held)
+      return
+    }
+    const untilMs = now + heldMsMax
+    const join = {
+      producerId,
+      epoch,
+      transaction: transaction!,
+      untilMs,
+      held: [held],
+      correlation: 0,
+      isRetried: false
+    }
+    this.#joins.push(join)
     this.#ask(join, out, now)
   }
 
@@ -132,22 +142,18 @@ export class Joins {
       adds,
       waitMs
     }
-    this.#inFlight.set(
-      out.ask<AskLeader>(leaders, {
-        kind: 'ask-leader',
-        place: { transactionalId },
-        body,
-        waitMs: leftMs - travelMs
-      }, leftMs),
-      join
-    )
+    join.correlation = out.ask<AskLeader>(leaders, {
+      kind: 'ask-leader',
+      place: { transactionalId },
+      body,
+      waitMs: leftMs - travelMs
+    }, leftMs)
   }
 
   /** @returns whether the reply belongs to a `join-transaction` request in flight */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
-    const join = this.#inFlight.get(reply.correlation)
+    const join = this.#joins.find(({ correlation }) => correlation === reply.correlation)
     if (join === undefined) return false
-    this.#inFlight.delete(reply.correlation)
     if (reply.kind !== 'transaction-joined') this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     else this.#joined(join, reply as TransactionJoined, out, now)
     return true
@@ -181,19 +187,18 @@ export class Joins {
   }
 
   #take (join: Join): readonly Append[] {
-    this.#joins.delete(join.key)
-    for (const { records } of join.held) this.#options.capacity.release(records.length)
+    this.#joins.splice(this.#joins.indexOf(join), 1)
+    for (const { records } of join.held) this.#options.capacity.release(records)
     return join.held
   }
 
   /** Rejects all held batches. Clients retry them at the next leader. */
   deposed (out: Outbox): void {
-    this.#inFlight.clear()
-    for (const join of [...this.#joins.values()]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    for (const join of [...this.#joins]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
   close (): void {
-    for (const join of [...this.#joins.values()]) this.#take(join)
+    for (const join of [...this.#joins]) this.#take(join)
   }
 }
 

@@ -6,7 +6,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
-import { type Marker, markerBatch } from '../../record/transaction-marker.ts'
+import { type Marker, markerBatch, markerBytes } from '../../record/transaction-marker.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { hangingPace, Outcomes } from '../participants/outcomes.ts'
@@ -16,6 +16,8 @@ import type { PartitionState } from './partition-state.ts'
 
 /** The maximum number of requests that wait for their commit. Coordinators have at most a few hundred in flight. */
 const waitingMax = 10_000
+/** All markers of a thread are built here, as the log copies each at once. */
+const scratch = new Uint8Array(markerBytes)
 
 /** The transaction events that are reported to operators. */
 export interface TransactionMetrics {
@@ -140,7 +142,7 @@ export class Markers {
   }
 
   #append (marker: Marker, out: Outbox, now: number): number {
-    const batch = markerBatch(marker, this.#options.wallMs(now))
+    const batch = markerBatch(marker, this.#options.wallMs(now), scratch)
     const end = this.#replica.append(batch, out)
     this.#state.end(batch, end - 1)
     return end

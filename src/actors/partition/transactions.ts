@@ -13,6 +13,7 @@
  * A marker takes effect as soon as it is in the log. It is final once it is *settled*: committed, and durable on this
  * replica. The aborted ranges of closed segments move into files; see `aborted-filing.ts`.
  */
+import { NumberMap } from '../../base/collections/number-map.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import type { AbortedRange } from '../../log/aborted-range.ts'
 import { AbortedRanges } from '../../log/aborted-ranges.ts'
@@ -47,7 +48,7 @@ export class Transactions {
   #front = 0
   /** The length of the list after it was last pruned. */
   #packedCount = 0
-  readonly #open = new Map<number, Transaction>()
+  readonly #open = new NumberMap<Transaction>()
   /** The transactions whose marker is not settled yet, in marker order. */
   #ended: Transaction[] = []
   /** The aborted ranges of settled markers, from {@link filedEnd} on. */
@@ -107,12 +108,11 @@ export class Transactions {
    */
   inherited (): number[] {
     return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId)
-      .toArray()
   }
 
   /** Applies a transactional batch that is in the log. */
   wrote (producerId: number, epoch: number, offset: number): void {
-    if (this.#open.has(producerId)) return
+    if (this.#open.get(producerId) !== undefined) return
     const transaction = {
       producerId,
       epoch,
@@ -131,7 +131,7 @@ export class Transactions {
    * hides it from readers.
    */
   ended (producerId: number, epoch: number, offset: number, isCommit: boolean): void {
-    if (isCommit && !this.#open.has(producerId)) return
+    if (isCommit && this.#open.get(producerId) === undefined) return
     this.wrote(producerId, epoch, offset)
     const transaction = this.#open.get(producerId)!
     this.#open.delete(producerId)

@@ -10,6 +10,7 @@
  * Participants whose last request failed share a small quota of requests, so that they cannot hold up the others.
  */
 import { backOffMs } from '../../base/back-off.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
@@ -71,14 +72,14 @@ interface MarkerRequest {
 export class Endings {
   readonly #options: EndingsOptions
   /** The participants that lack markers, by topic id and partition. */
-  readonly #participants = new Map<string, Participant>()
+  readonly #participants = new Map<TopicId, NumberMap<Participant>>()
   /** For each transactional id, the number of participants that still lack their marker. */
   readonly #left = new Map<string, number>()
   /** The participants that are ready for a request, in round-robin order. */
   readonly #ready = new Set<Participant>()
   /** The participants that are ready for a retry after a failed request. */
   readonly #retried = new Set<Participant>()
-  readonly #inFlight = new Map<number, MarkerRequest>()
+  readonly #inFlight = new NumberMap<MarkerRequest>()
   #retries = 0
 
   constructor (options: EndingsOptions) {
@@ -151,8 +152,9 @@ export class Endings {
   }
 
   #participantOf (topicId: TopicId, partition: number): Participant {
-    const key = `${topicId}-${partition}`
-    const known = this.#participants.get(key)
+    let ofTopic = this.#participants.get(topicId)
+    if (ofTopic === undefined) this.#participants.set(topicId, ofTopic = new NumberMap())
+    const known = ofTopic.get(partition)
     if (known !== undefined) return known
     const participant: Participant = {
       topicId,
@@ -160,12 +162,12 @@ export class Endings {
       markers: new Map(),
       requestCount: 0,
       failures: 0,
-      pause: new Deadline<Outbox>(key, out => {
+      pause: new Deadline<Outbox>(topicId, out => {
         this.#offer(participant)
         out.turnEnd()
       })
     }
-    this.#participants.set(key, participant)
+    ofTopic.set(partition, participant)
     return participant
   }
 
@@ -179,7 +181,8 @@ export class Endings {
 
   #ask (participant: Participant, out: Outbox): void {
     const { topicId, partition, failures } = participant
-    const markers = [...participant.markers.entries().take(this.#options.limits.markersMax)]
+    const markers: Array<[string, TransactionMarker]> = []
+    for (const entry of participant.markers) if (markers.push(entry) === this.#options.limits.markersMax) break
     for (const [id] of markers) participant.markers.delete(id)
     const body: Omit<WriteMarkers, 'replyTo' | 'correlation'> = {
       kind: 'write-markers',
@@ -205,9 +208,11 @@ export class Endings {
     this.#options.ended(id, now)
   }
 
-  #forget ({ pause }: Participant): void {
+  #forget ({ topicId, partition, pause }: Participant): void {
     this.#options.deadlines.clear(pause)
-    this.#participants.delete(pause.key)
+    const ofTopic = this.#participants.get(topicId)!
+    ofTopic.delete(partition)
+    if (ofTopic.size === 0) this.#participants.delete(topicId)
   }
 }
 

@@ -36,6 +36,7 @@ import { type ClientsReply, type ClientsRequest, type ConnectedClient, respondAb
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
 import { forwardToLeader } from './leader-requests.ts'
+import { MergedJoins } from './merged-joins.ts'
 import { MetadataCache } from './metadata-cache.ts'
 import type { MonitorQuery, MonitorResponded, QueryMonitor } from './monitor-queries.ts'
 import type { QuotaReport, Quotas } from './quotas.ts'
@@ -150,6 +151,7 @@ export class Gateway implements Actor {
   readonly #runtime: GatewayOptions['runtime']
   readonly #credits: Credits
   readonly #inFlight: RequestsInFlight
+  readonly #joins = new MergedJoins(this)
   readonly #servers: ProtocolServer[] = []
   #out!: Outbox
   #dirty: Flushable[] = []
@@ -208,6 +210,7 @@ export class Gateway implements Actor {
   receive (message: Message): void {
     switch (message.kind) {
       case 'turn-end':
+        this.#joins.send()
         this.#flush()
         break
       case 'metadata-changed':
@@ -229,7 +232,8 @@ export class Gateway implements Actor {
         this.#subscribe()
         break
       case 'ask-leader':
-        forwardToLeader(this, message as AskLeader)
+        if (this.#joins.take(message as AskLeader)) this.#out.turnEnd()
+        else forwardToLeader(this, message as AskLeader)
         break
       case 'report-security':
         this.#reportSecurity(message as ReportSecurity)

@@ -14,7 +14,7 @@ import type { MetadataCache } from './metadata-cache.ts'
 import { addressTo, type Leader, leaderOf } from './partition-leaders.ts'
 
 /** The part of the gateway that forwarding uses. */
-interface Router {
+export interface Router {
   readonly metadata: MetadataCache
   readonly controller: ActorId
   readonly links: ActorId
@@ -25,8 +25,12 @@ interface Router {
 const moved = undeliverable(0, 'moved')
 const topicUnknown: TopicUnknown = { kind: 'topic-unknown', correlation: 0 }
 
-export function forwardToLeader (router: Router, { place, body, waitMs, replyTo, correlation }: AskLeader): void {
-  const respond = (reply: Reply): void => router.tell(replyTo, { ...reply, correlation })
+export function forwardToLeader (router: Router, request: AskLeader): void {
+  forward(router, request, reply => router.tell(request.replyTo, { ...reply, correlation: request.correlation }))
+}
+
+/** As {@link forwardToLeader}, but the reply goes to `respond`. */
+export function forward (router: Router, { place, body, waitMs }: AskLeader, respond: (reply: Reply) => void): void {
   const leader = findLeader(router.metadata, place)
   if (leader === undefined) respond(moved)
   else if (leader === 'no-topic') {

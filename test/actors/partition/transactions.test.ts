@@ -166,10 +166,24 @@ t.test('batches wait in bounded room, one however large it is', async t => {
   t.equal(await cluster.errorOf(leader, large), ErrorCode.NONE)
   cluster.write(leader, { producerId: 8, records: [{ value: 'x'.repeat(1_040_000) }] })
   await done(cluster)
-  t.ok(room.take(1 << 20), 'a partition that closes gives its room back')
-  t.notOk(room.take(1))
+  t.ok(room.take(new Uint8Array(1 << 20)), 'a partition that closes gives its room back')
+  t.notOk(room.take(new Uint8Array(1)))
   const many = new JoinCapacity(1 << 20)
-  t.equal(Array.from({ length: 2000 }, () => many.take(1)).filter(taken => taken).length, 1000)
+  t.equal(Array.from({ length: 2000 }, () => many.take(new Uint8Array(1))).filter(taken => taken).length, 1000)
+})
+
+t.test('a waiting batch reuses released memory, and never that of another waiting batch', async t => {
+  const capacity = new JoinCapacity(8192)
+  const take = (bytes: number, fill: number): Uint8Array => capacity.take(new Uint8Array(bytes).fill(fill))!
+  const [first, second] = [take(2048, 1), take(1500, 2)]
+  capacity.release(first)
+  const [third, fourth] = [take(1025, 3), take(2000, 4)]
+  t.equal(third.buffer, first.buffer)
+  t.strictSame([second, third, fourth], [[1500, 2], [1025, 3], [2000, 4]].map(([n, x]) => new Uint8Array(n!).fill(x!)))
+  for (const copy of [second, third, fourth]) capacity.release(copy)
+  const large = take(10_000, 5)
+  capacity.release(large)
+  t.not(take(10_000, 6).buffer, large.buffer, 'it keeps no more than its limit')
 })
 
 t.test('too few replicas refuse batches, never markers', async t => {

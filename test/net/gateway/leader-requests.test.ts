@@ -5,6 +5,7 @@ import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
 import { internalConfig, transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
 import type { AskLeader, Place } from '../../../src/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
+import { until } from '../../until.ts'
 import {
   type AnyMessage,
   brokerImage,
@@ -96,3 +97,38 @@ for (
     t.match(await ask(kit, { topicId: 'e'.repeat(32) as TopicId, partition: 0 }), { kind })
   })
 }
+
+t.test('partitions that join a transaction in the same turn share a request, and each gets the reply', async t => {
+  const received: AnyMessage[] = []
+  const kit = await NetworkKit.open(t, {
+    react:
+      (({ replyTo, correlation, ...request }: AnyMessage, out: { tell(to: ActorId, reply: object): void }) =>
+        out.tell(replyTo, { kind: 'transaction-joined', correlation, number: received.push(request) })) as never,
+    topics: [{
+      name: transactionsTopic.name,
+      id: 'f'.repeat(32) as TopicId,
+      config: internalConfig(transactionsTopic),
+      partitions: Array.from({ length: transactionsTopic.partitions }, () => partitionImage({ actor: partitionId }))
+    }]
+  })
+  const join = { kind: 'join-transaction', transactionalId: 'orders', producerId: 1, epoch: 0, adds: true, waitMs: 900 }
+  const bodies = [
+    { ...join, topics: [['a', [0]]] },
+    { ...join, topics: [['a', [1]]], waitMs: 800 },
+    { ...join, topics: [['a', [2]]], adds: false },
+    { ...join, topics: [['b', [0]]] },
+    { ...join, topics: [['a', [3]]], epoch: 1 }
+  ]
+  const numbers = new Map<number, number>()
+  let correlations: number[] = []
+  await kit.system.start(requesterId, async () => ({
+    started: out => {
+      const request = { kind: 'ask-leader', place: { transactionalId: 'orders' }, waitMs: 60_000 } as const
+      correlations = bodies.map(body => out.ask<AskLeader>(networkId, { ...request, body: { ...body } }, 60_000))
+    },
+    receive: ({ correlation, number }: AnyMessage) => void numbers.set(correlation, number)
+  }))
+  await until(() => numbers.size === bodies.length)
+  t.strictSame(received, [bodies[2], { ...join, topics: [['a', [0, 1]], ['b', [0]]], waitMs: 800 }, bodies[4]])
+  t.strictSame(correlations.map(correlation => numbers.get(correlation)), [2, 2, 1, 2, 3])
+})
