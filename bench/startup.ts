@@ -18,6 +18,9 @@ import { startKafka } from './peers/kafka.ts'
 import { runLoad } from './raw-loader.ts'
 import { answersKafka, dataFolder, startRingmq, type Subject } from './subjects.ts'
 
+/** A thread frees the memory of its start once it has been idle for five seconds. */
+const idleMs = 12_000
+
 type Starter = (keepData: boolean) => Promise<Subject>
 
 const starters: Record<string, Starter> = {
@@ -29,7 +32,7 @@ const starters: Record<string, Starter> = {
 }
 
 /** Starts once to fill caches and data, once more to be timed. `seconds` is the time to the first answer. */
-async function measureStart (start: Starter, idleMs: number): Promise<Measurement> {
+async function measureStart (start: Starter, waitMs: number): Promise<Measurement> {
   const first = await start(false)
   const client = await Client.connect(first.port)
   await client.createTopic('startup', 1)
@@ -49,7 +52,7 @@ async function measureStart (start: Starter, idleMs: number): Promise<Measuremen
   await first.stop()
   const second = await start(true)
   try {
-    await sleep(idleMs)
+    await sleep(waitMs)
     // `bytes` is what is resident when nothing happens.
     return {
       messages: 1,
@@ -118,7 +121,7 @@ export async function startupTable (
         await results.measure(
           'startup',
           { server: name },
-          async () => await measureStart(start, options.smoke ? 10 : 3000),
+          async () => await measureStart(start, options.smoke ? 10 : idleMs),
           round
         )
       )

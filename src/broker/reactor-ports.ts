@@ -10,6 +10,7 @@ import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
+import { trimMemory } from '../linux/trim-memory.ts'
 import type { CachedFiles } from '../log/segment-ranges.ts'
 import { type ClientSockets, nodeSockets } from '../net/client-socket.ts'
 import { httpLimits, HttpServer, type HttpPages, type OpenConsole } from '../net/http/http-server.ts'
@@ -66,6 +67,8 @@ export interface ReactorPorts {
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
+  /** Returns freed memory to the system. Absent on the portable path. */
+  readonly trimMemory?: (() => void) | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number
 }
@@ -125,6 +128,7 @@ export function nodePorts (
       return () => clearInterval(timer)
     },
     sleep: async delayMs => await new Promise(resolve => setTimeout(resolve, delayMs)),
+    trimMemory: config.io === 'portable' ? undefined : trimMemory,
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)
       last = performance.eventLoopUtilization()

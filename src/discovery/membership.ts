@@ -1,5 +1,4 @@
 /** The result of discovery: the broker's ids, its cluster, and the addresses of the other members. */
-import { createHash } from 'node:crypto'
 import { type Founder, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
@@ -139,6 +138,8 @@ export interface FoundingBroker {
  */
 export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'clusterId' | 'founders'> {
   const inOrder = brokers.toSorted((a, b) => a.endpoint < b.endpoint ? -1 : 1)
+  // Reactor threads import this file too, and have no use for the module.
+  const { createHash } = process.getBuiltinModule('node:crypto')
   const hash = createHash('sha256').update(inOrder.map(({ directoryId }) => directoryId).sort().join(' '))
   return {
     clusterId: hash.digest('hex').slice(0, 32),

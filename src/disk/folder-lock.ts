@@ -6,7 +6,6 @@
  * and leaves no file, but is visible only within one network namespace. A socket file in the folder is therefore held
  * too, for containers that share the folder. Connecting to that file tells whether its process is still alive.
  */
-import { createHash } from 'node:crypto'
 import net from 'node:net'
 import { join, relative } from 'node:path'
 
@@ -73,6 +72,8 @@ export async function lockFolder (
   }
   const taken = new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
   if (process.platform === 'linux') {
+    // Reactor threads import this file too, and have no use for the module.
+    const { createHash } = process.getBuiltinModule('node:crypto')
     const name = createHash('sha256').update(identity).digest('hex').slice(0, 32)
     const abstract = await listen(`\0ringmq-${name}`)
     if (abstract === undefined) throw taken

@@ -7,7 +7,7 @@
  * reactor's hot path.
  */
 import type * as Lz4 from 'lz4-napi'
-import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import type * as Zlib from 'node:zlib'
 import type * as Snappy from 'snappy'
 import { loadPackage } from '../base/load-package.ts'
 
@@ -19,6 +19,8 @@ let snappy: typeof Snappy | undefined
  */
 const loadLz4 = (): typeof Lz4 => (lz4 ??= loadPackage<typeof Lz4>('lz4-napi'))
 const loadSnappy = (): typeof Snappy => (snappy ??= loadPackage<typeof Snappy>('snappy'))
+/** Importing the module would cost each thread about half a MiB. */
+const zlib = (): typeof Zlib => process.getBuiltinModule('node:zlib')
 
 export const Codec = {
   none: 0,
@@ -55,13 +57,13 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
     case Codec.none:
       return bytes
     case Codec.gzip:
-      return gzipSync(bytes)
+      return zlib().gzipSync(bytes)
     case Codec.snappy:
       return loadSnappy().compressSync(bytes)
     case Codec.lz4:
       return loadLz4().compressFrameSync(asBuffer(bytes))
     case Codec.zstd:
-      return zstdCompressSync(bytes)
+      return zlib().zstdCompressSync(bytes)
   }
 }
 
@@ -83,7 +85,7 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
         content = bytes
         break
       case Codec.gzip:
-        content = gunzipSync(bytes, { maxOutputLength })
+        content = zlib().gunzipSync(bytes, { maxOutputLength })
         break
       case Codec.snappy:
         content = unsnap(bytes, bytesMax)
@@ -92,7 +94,7 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
         content = unlz4(bytes, bytesMax)
         break
       case Codec.zstd:
-        content = zstdDecompressSync(bytes, { maxOutputLength })
+        content = zlib().zstdDecompressSync(bytes, { maxOutputLength })
         break
     }
   } catch (error) {

@@ -2,8 +2,8 @@
  * Tracks the open requests of one thread's actors, with requester, target and deadline. A request fails when its
  * deadline passes, or when its target crashes, moves or loses its thread, so actors need no bookkeeping for that.
  *
- * Requests are keyed by (requester, correlation) in an open-addressing table with linear probing. The table uses typed
- * arrays, so opening and closing a request allocates nothing. Nearly every reply arrives long before its deadline, so
+ * Requests are keyed by (requester, correlation) in an open-addressing table with linear probing. The table uses flat
+ * arrays, so opening and closing a request creates no object. Nearly every reply arrives long before its deadline, so
  * deadlines are not sorted. When the earliest deadline set since the last scan has passed, all open requests are
  * scanned, and the next scan is scheduled for the earliest remaining one.
  */
@@ -15,9 +15,12 @@ export type AskEnd = (requester: ActorId, correlation: number) => void
 
 export class Asks {
   readonly #max: number
-  /** 1 for each slot that holds an open request. The other per-request arrays are indexed by slot too. */
-  readonly #open: Uint8Array
-  readonly #deadlines: Float64Array
+  /**
+   * 1 for each slot that holds an open request. The other per-request arrays are indexed by slot too, and all grow with
+   * the number of slots in use.
+   */
+  readonly #open: number[] = []
+  readonly #deadlines: number[] = []
   /** A lower bound on the deadlines of all open requests. */
   #next = Infinity
   /**
@@ -25,14 +28,14 @@ export class Asks {
    */
   readonly #table: Int32Array
   readonly #mask: number
-  readonly #requesters: Int32Array
-  readonly #correlations: Uint32Array
-  readonly #targets: Int32Array
-  readonly #places: Int32Array
+  readonly #requesters: ActorId[] = []
+  readonly #correlations: number[] = []
+  readonly #targets: ActorId[] = []
+  readonly #places: Place[] = []
   /** A stack of released slots. */
-  readonly #free: Int32Array
+  readonly #free: number[] = []
   #freeCount = 0
-  /** Slots from this index on were never used, so their memory is untouched. */
+  /** Slots from this index on were never used. */
   #slotsUsed = 0
   /** The requests that ended without a reply, oldest first. A late reply to one of them is dropped. */
   readonly #late = new Set<number>()
@@ -48,13 +51,6 @@ export class Asks {
     this.#lateMax = lateMax
     this.#table = new Int32Array(max * 2)
     this.#mask = max * 2 - 1
-    this.#requesters = new Int32Array(max)
-    this.#correlations = new Uint32Array(max)
-    this.#targets = new Int32Array(max)
-    this.#places = new Int32Array(max)
-    this.#open = new Uint8Array(max)
-    this.#deadlines = new Float64Array(max)
-    this.#free = new Int32Array(max)
   }
 
   get count (): number {
@@ -85,7 +81,7 @@ export class Asks {
     const slot = this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotsUsed++
     this.#table[at] = slot + 1
     this.#requesters[slot] = requester
-    this.#correlations[slot] = correlation
+    this.#correlations[slot] = correlation >>> 0
     this.#targets[slot] = target
     this.#places[slot] = place
     this.#open[slot] = 1
@@ -160,7 +156,7 @@ export class Asks {
   }
 
   #end (slot: number, end: AskEnd): void {
-    const requester = this.#requesters[slot]! as ActorId
+    const requester = this.#requesters[slot]!
     const correlation = this.#correlations[slot]!
     this.settle(requester, correlation)
     if (this.#late.size >= this.#lateMax) this.#late.delete(this.#late.values().next().value!)

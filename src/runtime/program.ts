@@ -64,6 +64,8 @@ export interface RunningProgram {
   update?(init: any): void
   /** Takes the other end of a channel that a thread has opened with {@link ThreadContext.openPort}. */
   acceptPort?(port: MessagePort): void
+  /** Called once, when the thread has first been idle for a while and has collected the garbage of its start. */
+  readonly rested?: (() => void) | undefined
   /** Plain data for the supervisor's stats. */
   stats?(): unknown
   /**

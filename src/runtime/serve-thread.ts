@@ -43,7 +43,10 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     },
     onTurnEnd: now => guard.check(now)
   })
-  startBeat(new Int32Array(init.words), init.beatMs)
+  startBeat(new Int32Array(init.words), init.beatMs, () => {
+    collectStartGarbage()
+    running?.rested?.()
+  })
   const context: Omit<ThreadContext, 'init'> = {
     system,
     thread: init.thread,
@@ -125,9 +128,9 @@ export function factoryOf (program: RunningProgram, spec: ActorSpec): Parameters
 }
 
 /** The beat runs on the event loop itself, so it stops when the loop does. */
-function startBeat (words: Int32Array, beatMs: number): void {
+function startBeat (words: Int32Array, beatMs: number, onFirstRest: () => void): void {
   let last = performance.eventLoopUtilization()
-  const rest = new FirstRest(collectStartGarbage)
+  const rest = new FirstRest(onFirstRest)
   const beat = (): void => {
     Atomics.add(words, beatWord, 1)
     const now = performance.eventLoopUtilization()

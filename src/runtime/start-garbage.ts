@@ -3,10 +3,13 @@
  * may never give it. One full collection returns about 5 MiB per thread to the system. It takes up to a tenth of a
  * second, so it is not run on a busy thread.
  */
+import { flushCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 export function collectStartGarbage (): void {
+  // Node keeps the cached code of every module that it has loaded, 6 MiB on a reactor, until the cache is flushed.
+  flushCompileCache()
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'major', flavor: 'last-resort' }) => void
   collect({ type: 'major', flavor: 'last-resort' })

@@ -35,9 +35,9 @@ const restingSlots = 64
 
 export class RequestsInFlight {
   readonly #requesters: Array<Requester | undefined> = []
-  readonly #parts = new Int32Array(slotsMax)
-  readonly #targets = new Uint32Array(slotsMax)
-  readonly #bytes = new Uint32Array(slotsMax)
+  readonly #parts: number[] = []
+  readonly #targets: ActorId[] = []
+  readonly #bytes: number[] = []
   /** The use count and incarnation of each slot's current or last request: its correlation without the slot bits. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
@@ -95,6 +95,6 @@ export class RequestsInFlight {
   #close (slot: number): void {
     this.#requesters[slot] = undefined
     this.#free.push(slot)
-    this.#settled(this.#targets[slot]! as ActorId, this.#bytes[slot]!)
+    this.#settled(this.#targets[slot]!, this.#bytes[slot]!)
   }
 }
