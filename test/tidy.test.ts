@@ -113,6 +113,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/disk.ts',
     'src/base/package-version.ts',
     'src/disk/descriptors.ts',
+    'src/linux/idle-cores.ts',
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/base/config/home-path.ts',

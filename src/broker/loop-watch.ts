@@ -1,6 +1,7 @@
 /** Measures a reactor thread once a second: event loop utilization, timer lag and the actor system's counters. */
 import type { Clock } from '../base/clock.ts'
 import { type Metric, type MetricRow, metrics } from '../base/metrics/metrics.ts'
+import type { LoadSample } from '../net/kafka/moves/thread-load.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { SystemStats } from '../runtime/system-options.ts'
 
@@ -16,14 +17,20 @@ export interface LoopWatchPorts {
  * @param also  called at each measurement, to set further metrics
  * @returns a function that ends the measurements
  */
-export function watchLoop (ports: LoopWatchPorts, system: ActorSystem, row: MetricRow, also: () => void): () => void {
+export function watchLoop (
+  ports: LoopWatchPorts,
+  system: ActorSystem,
+  row: MetricRow,
+  also: (load: LoadSample) => void
+): () => void {
   let due = ports.clock.monotonicMs() + observeMs
   let sent = system.stats()
   return ports.every(observeMs, () => {
     const now = ports.clock.monotonicMs()
-    row.set(metrics.loopUtilization, ports.utilization())
+    const utilization = ports.utilization()
+    row.set(metrics.loopUtilization, utilization)
     row.set(metrics.loopLagSeconds, Math.max(0, now - due) / 1000)
-    also()
+    also({ utilization, turnMs: utilization * (now - due + observeMs) / Math.max(1, system.turn - sent.turns) })
     sent = countRuntime(system, row, sent)
     due = now + observeMs
   })

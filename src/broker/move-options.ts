@@ -1,6 +1,7 @@
 /** Connects the moves of a thread's connections to the runtime and to the other threads' metrics. */
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import { metricRows, metrics } from '../base/metrics/metrics.ts'
+import { watchIdleCores } from '../linux/idle-cores.ts'
 import type { MoveOptions } from '../net/kafka/moves/connection-moves.ts'
 import { threadOf } from '../runtime/placement.ts'
 import type { ThreadContext } from '../runtime/program.ts'
@@ -18,6 +19,8 @@ export function moveOptions (context: ThreadContext<ReactorInit>): MoveOptions |
     listeners: listenerConfigs,
     threadOf: actor => threadOf(system.placement.lookup(actor)),
     utilizationOf: other => rows[other]!.at(metrics.loopUtilization),
+    isOverloaded: other => rows[other]!.at(metrics.overloaded) === 1,
+    idleCores: watchIdleCores(),
     openPort: other => openPort(other as ThreadIndex)
   }
 }

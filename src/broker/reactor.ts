@@ -13,6 +13,7 @@ import { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
 import { groupCodecs } from '../actors/groups/codec.ts'
 import { jobCodecs } from '../actors/jobs/codec.ts'
 import { partitionCodecs } from '../actors/partition/codec.ts'
+import { transactionCodecs } from '../actors/transactions/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
 import { Votes } from '../replica/votes.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -114,7 +115,7 @@ export function reactorProgram (
   openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts
 ): Program<ReactorInit> {
   return {
-    codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs],
+    codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs],
     open: async context => {
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
@@ -273,7 +274,8 @@ class Reactor {
     const { clock, disk } = this.#ports
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     let seconds = 0
-    const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, () => {
+    const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
+      this.#kafka?.connections.moves?.measure(load)
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()
@@ -314,6 +316,7 @@ class Reactor {
         if (moves === undefined) port.close()
         else moves.reserve(port)
       },
+      rested: this.#ports.trimMemory,
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()

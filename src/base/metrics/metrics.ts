@@ -374,6 +374,9 @@ export const metrics = {
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {
     perThread: true
   }),
+  overloaded: gauge('overloaded', '1 while the thread takes no connections from others, because requests queue up', {
+    perThread: true
+  }),
   loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy in the latest sample', {
     perThread: true
   })

@@ -1,14 +1,14 @@
 /**
- * A broker that is started with `--import` of this file moves each connection to a random thread as often as it can.
+ * A broker that is started with `--import` of this file moves each connection to another thread as often as it can.
  * Its threads also watch for faults that clients would hide by retrying, and write a `Report` into `MOVES_REPORTS`.
+ * A client whose id is a {@link Death} ends a thread at that step of a move, once.
  */
-import { renameSync, writeFileSync } from 'node:fs'
+import { existsSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isMainThread, threadId, workerData } from 'node:worker_threads'
-import { nodeSockets } from '../../../src/net/client-socket.ts'
+import { isMainThread, type MessagePort, threadId, workerData } from 'node:worker_threads'
+import { Connection } from '../../../src/net/connection.ts'
 import { Affinity } from '../../../src/net/kafka/moves/affinity.ts'
-import { ConnectionMoves } from '../../../src/net/kafka/moves/connection-moves.ts'
-import { ThreadLoads } from '../../../src/net/kafka/moves/thread-loads.ts'
+import { ConnectionMoves, type Parcel } from '../../../src/net/kafka/moves/connection-moves.ts'
 import { Session } from '../../../src/net/kafka/session.ts'
 
 export interface Report {
@@ -18,28 +18,46 @@ export interface Report {
   readonly outOfSequence: string[]
 }
 
+export type Death = 'source before sending' | 'source after sending' | 'target on arrival'
+
 const report: Report = { departures: {}, outOfSequence: [] }
+const sessions = new WeakMap<Connection, Session>()
+
+function dieIf (clientId: string | null, death: Death): void {
+  if (clientId !== death) return
+  const path = join(process.env.MOVES_REPORTS!, death)
+  if (existsSync(path)) return
+  writeFileSync(path, '')
+  process.exit(1)
+}
 
 if (!isMainThread && workerData?.threads !== undefined) {
-  Affinity.prototype.choose = () => Math.floor(Math.random() * workerData.threads)
+  const { thread, threads } = workerData
+  Affinity.prototype.choose = () => (thread + 1 + Math.floor(Math.random() * (threads - 1))) % threads
   Affinity.prototype.extendStay = function () {
     this.itinerary = { ...this.itinerary }
   }
-  ThreadLoads.prototype.takes = () => true
+  // No thread ever counts as overloaded.
+  ConnectionMoves.prototype.measure = () => {}
 
   // A session is served while it waits for its reservation. Holding it at once yields more moves for the same load.
-  const { consider } = ConnectionMoves.prototype
+  const { consider, reserve } = ConnectionMoves.prototype
   ConnectionMoves.prototype.consider = function (session, wanted) {
     const before = session.affinity!.itinerary
     consider.call(this, session, wanted)
     if (session.affinity!.itinerary !== before && Math.random() < 0.9) session.settle(() => {})
   }
+  ConnectionMoves.prototype.reserve = function (port: MessagePort) {
+    port.once('message', ({ session }: Parcel) => dieIf(session.clientId, 'target on arrival'))
+    reserve.call(this, port)
+  }
 
   const { begin } = Session.prototype
   Session.prototype.begin = function (exchange) {
+    sessions.set(this.connection, this)
     // The itinerary moves with the connection.
     const notes = this.affinity!.itinerary as { lastId?: number }
-    // The client that waits for the broker's start uses one id for all requests.
+    // The benchmarks' client uses one id for all requests.
     if (notes.lastId !== undefined && this.clientId !== 'bench' && exchange.correlationId !== notes.lastId + 1) {
       report.outOfSequence.push(
         `${this.clientId}: ${exchange.api.name} ${exchange.correlationId} after ${notes.lastId}`
@@ -49,19 +67,15 @@ if (!isMainThread && workerData?.threads !== undefined) {
     begin.call(this, exchange)
   }
 
-  const transfer = nodeSockets.transfer!
-  let clientId = ''
-  const { get } = Object.getOwnPropertyDescriptor(Session.prototype, 'isSettled')!
-  Object.defineProperty(Session.prototype, 'isSettled', {
-    get (this: Session) {
-      clientId = this.clientId ?? ''
-      return get!.call(this)
-    }
-  })
-  nodeSockets.transfer = (socket, post) => {
-    const hasLeft = transfer(socket, post)
-    if (hasLeft) report.departures[clientId] = (report.departures[clientId] ?? 0) + 1
-    return hasLeft
+  const { transfer } = Connection.prototype
+  Connection.prototype.transfer = function (post) {
+    const clientId = sessions.get(this)!.clientId ?? ''
+    transfer.call(this, (handle, unread) => {
+      dieIf(clientId, 'source before sending')
+      post(handle, unread)
+      dieIf(clientId, 'source after sending')
+      if ((handle as { fd: number }).fd < 0) report.departures[clientId] = (report.departures[clientId] ?? 0) + 1
+    })
   }
 
   const path = join(process.env.MOVES_REPORTS!, String(threadId))

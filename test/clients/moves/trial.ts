@@ -3,17 +3,12 @@
  * be lost, repeated or reordered, no connection may be lost in transit, and no descriptor may stay open.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
-import { get } from 'node:http'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { RawClient } from '../../broker/raw-client.ts'
 import { createTopic, deleteTopic, offsetAt, readAll, whenLed } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
-import { type OwnBroker, startOwnBroker } from '../own-broker.ts'
 import type { Report } from './force.ts'
+import { ForcedBroker, sum } from './forced-broker.ts'
 import { type Sender, senders } from './senders.ts'
 
 interface Load {
@@ -26,49 +21,53 @@ interface Load {
 /** The consumers have time limits of their own, so they follow only a light load. */
 const light: Load = { producers: 1, records: 100, hasConsumers: true }
 const heavy: Load = { producers: 4, records: 1000, hasConsumers: false }
+/** A light round costs as much CPU as a heavy one, and makes few moves. */
+const lightEvery = 4
 const roundsMax = 1000
 
 /**
- * Runs light and heavy rounds in turn, until the broker has made this many moves.
+ * Runs light and heavy rounds, until the broker has made this many moves.
  * @param onRound  gets the number of moves so far by client id, once a round has passed all checks
  */
 export async function runMoves (moves: number, onRound?: (byClient: Report['departures']) => void): Promise<void> {
   for (const client of new Set(senders.map(({ client }) => client))) await client.prepare()
-  const folder = process.env.MOVES_REPORTS = mkdtempSync(join(tmpdir(), 'ringmq-moves-'))
-  const force = ['--import', join(import.meta.dirname, 'force.ts')]
-  const broker = await startOwnBroker(folder, ['--threads', '3', '--log-flush', 'os'], force)
+  const broker = await ForcedBroker.start(3)
   try {
     // One client gives up while the coordinators are starting.
     await runTopic(broker, 'first', async admin => {
       await until(async () => (await admin.call(findCoordinator, 2, { key: 'any' })).errorCode === 0)
     })
-    const idleSockets = await whenIdle(broker)
+    const idleSockets = await broker.idleSockets()
     for (let round = 0, moved = 0; moved < moves; round++) {
       assert.ok(round < roundsMax, 'connections do not move')
-      const load = round % 2 === 0 ? light : heavy
+      const load = round % lightEvery === 0 ? light : heavy
       await Promise.all(senders.flatMap(sender =>
         Array.from({ length: load.producers }, async (_, index) => {
           await runSender(broker, sender, `${sender.name}-${round}-${index}`, load)
         })
       ))
-      await until(() => socketsOf(broker) <= idleSockets, 'no descriptor is left')
-      moved = await metric(broker, 'connection_moves_total')
-      await until(() => sum(Object.values(readReports(folder).departures)) === moved, 'all connections have arrived')
-      const { departures, outOfSequence } = readReports(folder)
+      await until(() => broker.sockets <= idleSockets, 'no descriptor is left')
+      moved = await broker.metric('connection_moves_total')
+      await until(() => sum(Object.values(broker.report.departures)) === moved, 'all connections have arrived')
+      const { departures, outOfSequence } = broker.report
       assert.deepEqual(outOfSequence, [], 'requests were lost, repeated or reordered')
-      assert.doesNotMatch(readFileSync(join(folder, 'broker.log'), 'utf8'), /connection closed|"level":"error"/)
+      assert.doesNotMatch(broker.log, /connection closed|"level":"error"/)
       onRound?.(departures)
     }
   } catch (error) {
-    console.error(readFileSync(join(folder, 'broker.log'), 'utf8').slice(-8000))
+    console.error(broker.log.slice(-8000))
     throw error
   } finally {
     await broker.stop()
-    rmSync(folder, { recursive: true })
   }
 }
 
-async function runSender (broker: OwnBroker, { name, client, send }: Sender, topic: string, load: Load): Promise<void> {
+async function runSender (
+  broker: ForcedBroker,
+  { name, client, send }: Sender,
+  topic: string,
+  load: Load
+): Promise<void> {
   const { records, hasConsumers } = load
   const target = { broker: broker.address, topic }
   // Some requests take several reads, so that moves also meet partial frames.
@@ -90,7 +89,11 @@ function assertRecords (what: string, read: ReadonlyArray<{ value: string | null
   assert.equal(read.length, values.length, `${what} records twice`)
 }
 
-async function runTopic (broker: OwnBroker, topic: string, work: (admin: RawClient) => Promise<void>): Promise<void> {
+async function runTopic (
+  broker: ForcedBroker,
+  topic: string,
+  work: (admin: RawClient) => Promise<void>
+): Promise<void> {
   const admin = await RawClient.connect(broker.address)
   try {
     await createTopic(admin, topic)
@@ -101,40 +104,3 @@ async function runTopic (broker: OwnBroker, topic: string, work: (admin: RawClie
     admin.close()
   }
 }
-
-/** Returns the number of the broker's sockets without any client. */
-async function whenIdle (broker: OwnBroker): Promise<number> {
-  await until(async () => await metric(broker, 'connections') === 1, 'only the metrics page has a connection')
-  // The page's connection may still be open, which would hide one leaked descriptor but not a leak that recurs.
-  return socketsOf(broker)
-}
-
-function socketsOf ({ pid }: OwnBroker): number {
-  return readdirSync(`/proc/${pid}/fd`).filter(fd => {
-    try {
-      return readlinkSync(`/proc/${pid}/fd/${fd}`).startsWith('socket:')
-    } catch {
-      return false
-    }
-  }).length
-}
-
-async function metric ({ address }: OwnBroker, name: string): Promise<number> {
-  const page = await new Promise<string>((resolve, reject) => {
-    get(`http://${address}/metrics`, { agent: false }, response => resolve(text(response))).on('error', reject)
-  })
-  const lines = page.matchAll(new RegExp(`^ringmq_${name}(?:\\{.*\\})? (\\d+)$`, 'gm'))
-  return sum(Array.from(lines, ([, value]) => Number(value)))
-}
-
-function readReports (folder: string): Report {
-  const total: Report = { departures: {}, outOfSequence: [] }
-  for (const file of readdirSync(folder).filter(name => name.endsWith('.json'))) {
-    const { departures, outOfSequence } = JSON.parse(readFileSync(join(folder, file), 'utf8')) as Report
-    total.outOfSequence.push(...outOfSequence)
-    for (const [id, count] of Object.entries(departures)) total.departures[id] = (total.departures[id] ?? 0) + count
-  }
-  return total
-}
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

@@ -10,6 +10,9 @@
  * ```
  * Each move has its own port, and closing the port ends the move at any step. A thread that dies closes its ports, and
  * Node closes a socket that is left in one. Only one thread has the socket at a time, so no request is served twice.
+ *
+ * Only the source has time limits. After a stall, a timer of the target would fire before the parcel that is waiting in
+ * the port is read, and so drop a connection.
  */
 import type { ListenerConfig } from '../../../base/config/listeners.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
@@ -20,14 +23,12 @@ import type { Session } from '../session.ts'
 import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
 import { Guests } from './guests.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
-import { ThreadLoads } from './thread-loads.ts'
+import { type LoadSample, ThreadLoad } from './thread-load.ts'
 
 /** The time that the source waits for a reservation. It serves the connection meanwhile. */
 const reserveMsMax = 1000
 /** The time that the requests in flight have to complete. Later requests wait, so this bounds their delay. */
 const settleMsMax = 250
-/** Far above the source's two limits, because a parcel that arrives after this time loses its connection. */
-const reservationMs = 15_000
 const departuresMax = 32
 /** A thread takes connections only while it serves less than this part of its share of `max_connections`. */
 const connectionsShareMax = 0.8
@@ -47,6 +48,10 @@ export interface MoveOptions {
   readonly listeners: readonly ListenerConfig[]
   threadOf(actor: ActorId): number
   utilizationOf(thread: number): number
+  /** Returns what that thread last wrote into `metrics.overloaded`. */
+  isOverloaded(thread: number): boolean
+  /** Returns the mean number of the machine's idle cores since the last call. */
+  idleCores(): number
   /** Returns a port whose other end is passed to {@link ConnectionMoves.reserve} on that thread. */
   openPort(thread: number): MovePort
 }
@@ -72,7 +77,7 @@ export class ConnectionMoves {
   readonly #options: MoveOptions
   readonly #parts: MoveParts
   readonly #guests: Guests
-  readonly #loads: ThreadLoads
+  readonly #load: ThreadLoad
   /** The functions that end the moves from this thread. */
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
@@ -82,12 +87,18 @@ export class ConnectionMoves {
     this.#options = options
     this.#parts = parts
     this.#guests = new Guests(options.guestTable, options.thread, options.threads)
-    this.#loads = new ThreadLoads(options.thread, options.utilizationOf)
+    this.#load = new ThreadLoad(options.idleCores)
   }
 
   /** The number to add to this thread's connections to get those that count towards its `max_connections`. */
   get balance (): number {
     return this.#guests.away - this.#guests.count
+  }
+
+  /** Call it once a second. */
+  measure (sample: LoadSample): void {
+    this.#load.measure(sample, this.#guests.count)
+    this.#parts.metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
   }
 
   /** Lets a session move from now on. @param itinerary  set if the session comes from another thread */
@@ -116,8 +127,8 @@ export class ConnectionMoves {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
     const { home } = session.affinity!.itinerary
     if (wanted !== this.#options.thread) {
-      if (this.#loads.takes(wanted)) this.#depart(session, wanted)
-    } else if (home !== wanted && this.#loads.sendsBack(home, this.#guests.count, this.#parts.gateway.now)) {
+      if (!this.#options.isOverloaded(wanted)) this.#depart(session, wanted)
+    } else if (home !== wanted && this.#load.sendsBack(this.#options.utilizationOf(home))) {
       this.#depart(session, home)
     }
   }
@@ -164,17 +175,13 @@ export class ConnectionMoves {
 
   /** Answers another thread that wants to send a connection through this port. */
   reserve (port: MovePort): void {
-    const { gateway, sockets, connectionsMax, connectionCount } = this.#parts
+    const { gateway, connectionsMax, connectionCount } = this.#parts
     const isReady = !this.#isStopped && gateway.isReady && gateway.logins?.isReady !== false
     if (!isReady || connectionCount() + this.#reservations.size >= connectionsShareMax * connectionsMax) {
       return port.close()
     }
-    const cancelDeadline = sockets.later(reservationMs, () => port.close())
     this.#reservations.add(port)
-    port.once('close', () => {
-      this.#reservations.delete(port)
-      cancelDeadline()
-    })
+    port.once('close', () => this.#reservations.delete(port))
     port.once('message', (parcel: Parcel) => {
       this.#reservations.delete(port)
       this.#parts.metrics.add(metrics.connectionMoves)

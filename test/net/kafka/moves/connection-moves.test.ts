@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import { Operation } from '../../../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { nodeSockets } from '../../../../src/net/client-socket.ts'
 import { canTransferSockets } from '../../../../src/net/socket-transfer.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { makeVerifier } from '../../../../src/sasl/scram-keys.ts'
@@ -157,6 +158,22 @@ test('a target that stops closes a connection in transit, and reserves no more',
   await until(() => pair.endedAttempts === pair.attempts)
   await send(client, 2)
   t.strictSame([pair.moves, pair.appends.at(-1)], [0, [0, 2]])
+})
+
+test('a connection in transit outlasts a stall, after which all timers fire before any port is read', async t => {
+  const [pair, client] = await open(t)
+  const timers = new Set<() => void>()
+  t.intercept(nodeSockets, 'later', {
+    value: (_delayMs: number, callback: () => void) => {
+      timers.add(callback)
+      return () => timers.delete(callback)
+    }
+  })
+  pair.inTransit = () => queueMicrotask(() => timers.forEach(fire => fire()))
+  pair.move()
+  await until(() => pair.source.kafka.connections.count === 0)
+  await send(client, 1)
+  t.strictSame(pair.appends.at(-1), [1, 1])
 })
 
 test('a connection outlives a source that stops once it has left', async t => {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { ActorId } from '../../../../src/base/domain/ids.ts'
 import { Affinity, itineraryFrom } from '../../../../src/net/kafka/moves/affinity.ts'
-import { ThreadLoads } from '../../../../src/net/kafka/moves/thread-loads.ts'
+import { type LoadSample, ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 
 const open = (): Affinity => new Affinity(itineraryFrom(0), actor => actor, 0)
 
@@ -37,14 +37,25 @@ t.test('it stays twice as long after each attempt, up to about a minute', async 
   t.strictSame(stays, [1, 2, 4, 8, 16, 32, 64, 64])
 })
 
-t.test('a busy thread takes no connection, and a saturated one returns a few to threads with time', async t => {
-  const utilization = [0.9, 0.2, 0.7]
-  const loads = new ThreadLoads(0, thread => utilization[thread]!)
-  const returns = (home: number, guests: number, now: number): number =>
-    Array.from({ length: guests }, () => loads.sendsBack(home, guests, now)).filter(Boolean).length
-  t.strictSame([0, 1, 2].map(thread => loads.takes(thread)), [false, true, true])
-  t.equal(returns(1, 32, 0), 0)
-  utilization[0] = 1
-  t.strictSame([returns(2, 32, 0), returns(1, 32, 0), returns(1, 28, 1000), returns(1, 28, 2000)], [0, 4, 0, 3])
-  t.equal(returns(1, 7, 4000), 0)
+/** Returns for each second whether the thread is overloaded, and how many of its guests it returns. */
+function run (seconds: number, sample: LoadSample, idleCores: number, guests = 32, home = 0.2): string[] {
+  const load = new ThreadLoad(() => idleCores)
+  return Array.from({ length: seconds }, () => {
+    load.measure(sample, guests)
+    const returns = Array.from({ length: guests }, () => load.sendsBack(home)).filter(Boolean).length
+    guests -= returns
+    return load.isOverloaded ? `returns ${returns}` : 'takes'
+  })
+}
+
+t.test('a thread returns guests only if that can raise the throughput', async t => {
+  const queued = { utilization: 1, turnMs: 1 }
+  t.strictSame(run(4, queued, 1), ['takes', 'returns 8', 'returns 0', 'returns 6'])
+  t.equal(run(2, { utilization: 0.7, turnMs: 1 }, 1)[1], 'takes', 'it has time')
+  t.equal(run(2, { utilization: 1, turnMs: 0.1 }, 1)[1], 'takes', 'requests hardly wait')
+  t.equal(run(2, queued, 0)[1], 'takes', 'the machine is saturated')
+  t.equal(run(2, queued, 0.3)[1], 'returns 0', 'no core is free')
+  t.equal(run(2, { utilization: 0.9, turnMs: 1 }, 1)[1], 'returns 0', 'it keeps up')
+  t.equal(run(2, queued, 1, 32, 0.7)[1], 'returns 0', 'their own thread is busy')
+  t.equal(run(2, queued, 1, 3)[1], 'returns 0', 'a few always stay')
 })

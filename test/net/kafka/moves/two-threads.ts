@@ -56,6 +56,8 @@ export class TwoThreads {
         listeners: [listener],
         threadOf: () => 1,
         utilizationOf: () => 0,
+        isOverloaded: () => false,
+        idleCores: () => 0,
         openPort: (to: number) => pair.#openPort(to)
       }
       const security = isSecured ? { security: securityOf(listener) } : {}
