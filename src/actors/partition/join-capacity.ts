@@ -3,6 +3,8 @@
  * limited, so that an unavailable coordinator cannot stall other producers. Its buffers are reused, because allocating
  * one for each transaction and partition makes V8 run full garbage collections all the time.
  */
+import { copyBytes } from '../../base/copy-bytes.ts'
+
 const countMax = 1000
 /** The base-2 logarithm of the smallest buffer's size. */
 const sizeClassMin = 10
@@ -34,7 +36,7 @@ export class JoinCapacity {
     const spare = this.#spares[sizeClass]?.pop()
     if (spare !== undefined) this.#spareBytes -= spare.byteLength
     const copy = new Uint8Array(spare ?? new ArrayBuffer(2 ** sizeClass), 0, bytes)
-    copy.set(batch)
+    copyBytes(batch, copy, 0)
     return copy
   }
 
