@@ -64,6 +64,8 @@ export interface RingmqOptions {
   /** Another checkout than this one. */
   readonly root?: string
   readonly flags?: readonly string[]
+  /** The words that stand for `node` in the command. */
+  readonly node?: readonly string[]
   /** Needed to see that the broker is ready, if the flags turn security on. */
   readonly login?: Login
 }
@@ -75,7 +77,7 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
   const { root = projectRoot, threadAddresses = false } = options
   const port = await freePorts(threadAddresses ? 1 + (options.threads ?? availableParallelism()) : 1)
   const flags = [...threadAddresses ? ['--thread-addresses'] : [], ...options.flags ?? []]
-  const [command, ...words] = startCommand(root)
+  const [command, ...words] = [...options.node ?? [process.execPath], ...startCommand(root).slice(1)]
   const server = await Server.start({
     name: 'ringmq',
     command: command!,

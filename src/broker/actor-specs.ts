@@ -66,6 +66,8 @@ export interface ReactorInit {
   readonly loginSlots: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
+  /** Whether the main thread has found that io_uring may be used. */
+  readonly batchesSends?: boolean
   /** Set if connections move between threads; see net/kafka/moves/guests.ts. */
   readonly guestTable?: SharedArrayBuffer | undefined
   readonly threads: number

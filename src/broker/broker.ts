@@ -33,6 +33,7 @@ import { advertisedAddresses, type ReservedListener, reserveListeners } from './
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/http/console/local-socket.ts'
 import { createGuestTable } from '../net/kafka/moves/guests.ts'
+import { batchedSendsProblem } from './batched-sends.ts'
 import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
@@ -367,6 +368,7 @@ function reactorInit (
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
+    batchesSends: batchedSendsProblem(config) === undefined,
     guestTable: threads > 1 && movesProblem(config) === undefined ? createGuestTable(threads) : undefined,
     threads,
     logger,

@@ -21,6 +21,7 @@ import type { Transport } from '../net/peers/transport.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import type { PeerLinks } from '../net/peers/peer-links.ts'
 import type { ReactorInit } from './actor-specs.ts'
+import { openWriteBatch } from './batched-sends.ts'
 import type { openJobs } from './open-jobs.ts'
 import type { openMonitor } from './open-monitor.ts'
 import type { ClientTls } from './open-tls.ts'
@@ -80,6 +81,7 @@ export function nodePorts (
   const { config } = init
   const descriptors = Descriptors.ofProcess()
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
+  const row = new MetricRow(init.metrics, 1 + thread)
   const securityFiles = new SecurityFiles(init.securityFiles)
   const transport = new SocketTransport({
     assemblyBytesMax: Math.floor(peerAssemblyBytes / threads),
@@ -97,10 +99,10 @@ export function nodePorts (
       }),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
-    pageCache: openPageCache(config, new MetricRow(init.metrics, 1 + thread), log.logger),
+    pageCache: openPageCache(config, row, log.logger),
     log,
     securityFiles,
-    sockets: nodeSockets,
+    sockets: { ...nodeSockets, batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined },
     transport,
     calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
     listen: async options => await Listener.listen(options),
@@ -109,7 +111,7 @@ export function nodePorts (
       const parts = {
         files: securityFiles,
         scheduler: nodeScheduler,
-        metrics: new MetricRow(init.metrics, 1 + thread),
+        metrics: row,
         logger: log.logger,
         descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
       }

@@ -321,6 +321,7 @@ class Reactor {
       close: async () => {
         endWatch()
         await this.#monitor?.close()
+        this.#ports.sockets.batch?.close()
         await this.#journals?.close()
         await this.#scans.close()
         await this.#cleaners.close()
@@ -348,6 +349,7 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
+      writes: this.#ports.sockets.batch,
       openRights: this.#security?.openRights,
       audit: this.#security?.audit ?? noAudit,
       credits: new Credits({

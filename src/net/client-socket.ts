@@ -2,6 +2,7 @@
 import net from 'node:net'
 import type { Caller } from '../security/caller.ts'
 import { type PostHandle, transferSocket } from './socket-transfer.ts'
+import type { WriteBatch } from './write-batch.ts'
 
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
 export interface ClientSocket {
@@ -82,6 +83,8 @@ export interface ClientSockets {
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
   /** As {@link transferSocket}, for a socket without TLS. Absent if sockets cannot change threads. */
   transfer?(socket: ClientSocket, post: PostHandle): boolean
+  /** Absent if each write is a system call of its own. */
+  readonly batch?: WriteBatch | undefined
   /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
   /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */

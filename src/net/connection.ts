@@ -3,6 +3,7 @@
  * writes the responses in request order. It stops reading while the owner cannot accept a request, or the client does
  * not read its responses.
  */
+import type net from 'node:net'
 import { assert } from '../base/assert.ts'
 import {
   type Channel,
@@ -105,6 +106,8 @@ export class Connection implements CutterOwner {
   readonly #sockets: ClientSockets
   /** The first range of a file that is written wraps this in a {@link FileSocket}. */
   #socket: ClientSocket
+  /** Node's socket, unless the bytes need TLS. */
+  readonly #tcp: net.Socket | undefined
   readonly #owner: ConnectionOwner
   readonly #limits: ConnectionLimits
   readonly #pool: FrameMemory
@@ -125,6 +128,8 @@ export class Connection implements CutterOwner {
   #bytesWritten = 0
   readonly #out: Array<Uint8Array | FileRange> = []
   #hasRanges = false
+  /** The number of the thread's batch that took the last write, or 0. */
+  #batchNumber = 0
   #lenders: Lender[] = []
   #draining = false
   /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
@@ -168,6 +173,7 @@ export class Connection implements CutterOwner {
       buffer: () => this.#cutter.buffer,
       callback: (count, buffer) => this.#handleRead(count, buffer)
     }, receiver === undefined ? undefined : () => receiver.ended())
+    this.#tcp = isTcpSocket(this.#socket) ? this.#socket : undefined
     this.#socket.on('error', error => {
       this.closeReason ??= (error as NodeJS.ErrnoException).code ?? error.message
     })
@@ -177,7 +183,7 @@ export class Connection implements CutterOwner {
 
   /** Whether {@link write} takes ranges of files. TLS needs the bytes in memory. */
   get sendsFiles (): boolean {
-    return this.#socket instanceof FileSocket || isTcpSocket(this.#socket)
+    return this.#tcp !== undefined
   }
 
   /** Queues bytes for the next {@link flush}. The bytes must not change until they have been sent. */
@@ -196,7 +202,7 @@ export class Connection implements CutterOwner {
 
   /**
    * Writes all queued bytes to the socket.
-   * @returns true if the kernel has accepted all of them, so that their memory can be reused
+   * @returns true if the kernel or the thread's batch has taken all of them, so that their memory can be reused
    */
   flush (): boolean {
     // Only #writeWithRanges handles a queue that holds more than buffers.
@@ -209,18 +215,9 @@ export class Connection implements CutterOwner {
     let bytes = 0
     for (let i = 0; i < out.length; i++) bytes += out[i]!.length
     this.#bytesWritten += bytes
-    if (this.#hasRanges) {
-      this.#writeWithRanges()
-    } else if (out.length === 1) {
-      this.#socket.write(out[0]!)
-    } else if (bytes <= this.#joiner.bytesMax) {
-      this.#socket.write(this.#joiner.join(out))
-      if (this.#socket.writableLength > 0) this.#joiner.keep()
-    } else {
-      this.#socket.cork()
-      for (let i = 0; i < out.length; i++) this.#socket.write(out[i]!)
-      this.#socket.uncork()
-    }
+    this.#sendBatched()
+    if (this.#hasRanges) this.#writeWithRanges()
+    else if (!this.#addToBatch(out, bytes)) this.#writeBuffers(out, bytes)
     out.length = 0
     if (this.#socket.writableLength === 0) {
       this.#releaseAll()
@@ -241,11 +238,13 @@ export class Connection implements CutterOwner {
   /**
    * Writes one buffer to the socket immediately, for an owner that does not use {@link write} and {@link flush}.
    * @param lender  released when the kernel has accepted the bytes, but only if this returns false
-   * @returns true if the kernel has accepted the bytes, or never will
+   * @returns true if the kernel or the thread's batch has taken the bytes, or if they will never be sent
    */
   send (bytes: Uint8Array, lender: Lender): boolean {
     if (this.closed || this.#ending) return true
     this.#bytesWritten += bytes.length
+    this.#sendBatched()
+    if (this.#addToBatch([bytes], bytes.length)) return true
     this.#socket.write(bytes)
     if (this.#socket.writableLength === 0) return true
     this.#lenders.push(lender)
@@ -293,6 +292,7 @@ export class Connection implements CutterOwner {
     if (this.#ending || this.closed) return
     this.closeReason ??= reason
     this.flush()
+    this.#sendBatched()
     this.#ending = true
     this.pause()
     this.#socket.end()
@@ -304,6 +304,7 @@ export class Connection implements CutterOwner {
   /** Drops the connection at once. `reason` is for the log. */
   destroy (reason: string): void {
     this.closeReason ??= reason
+    this.#sendBatched()
     this.#socket.destroy()
   }
 
@@ -344,8 +345,9 @@ export class Connection implements CutterOwner {
 
   // ---- moves between threads
 
-  /** Whether the kernel has accepted all bytes that were written. */
+  /** Whether the kernel has accepted all bytes that were written. Those in the thread's batch leave now. */
   get isFlushed (): boolean {
+    this.#sendBatched()
     return this.#out.length === 0 && this.#socket.writableLength === 0
   }
 
@@ -435,6 +437,32 @@ export class Connection implements CutterOwner {
   }
 
   // ---- output
+
+  #addToBatch (parts: readonly Uint8Array[], bytes: number): boolean {
+    const { batch } = this.#sockets
+    if (batch === undefined || this.#tcp === undefined || this.#socket.writableLength > 0) return false
+    this.#batchNumber = batch.add(this.#tcp, parts, bytes)
+    return this.#batchNumber !== 0
+  }
+
+  /** Sends the batch early if it holds a write of this connection, which nothing else may overtake. */
+  #sendBatched (): void {
+    const { batch } = this.#sockets
+    if (this.#batchNumber === batch?.number) batch.send()
+  }
+
+  #writeBuffers (out: readonly Uint8Array[], bytes: number): void {
+    if (out.length === 1) {
+      this.#socket.write(out[0]!)
+    } else if (bytes <= this.#joiner.bytesMax) {
+      this.#socket.write(this.#joiner.join(out))
+      if (this.#socket.writableLength > 0) this.#joiner.keep()
+    } else {
+      this.#socket.cork()
+      for (let i = 0; i < out.length; i++) this.#socket.write(out[i]!)
+      this.#socket.uncork()
+    }
+  }
 
   #writeWithRanges (): void {
     if (isTcpSocket(this.#socket)) {

@@ -1,85 +1,103 @@
-/** A broker process serves the same fetches however it may use the system, and says which path it takes. */
+/** A broker process passes the same socket tests however it may use the system, and says which paths it takes. */
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { projectRoot } from '../../bench/harness.ts'
 import { startRingmq } from '../../bench/subjects.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
+import { sendRingProblem } from '../../src/linux/send-ring.ts'
+import { canTransferSockets } from '../../src/net/socket-transfer.ts'
 import { apis } from '../../src/protocol/apis.ts'
-import { stamp } from '../../src/record/record-batch.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
-import { append, batchOf, createTopic, deleteTopic, fetchFrom, partitionsOf, recordsIn } from '../broker/requests.ts'
+import { append, batchOf, createTopic, fetchFrom, partitionsOf, recordsIn } from '../broker/requests.ts'
+import { freePort } from '../ports.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
 import { expectsSendfile } from './kit.ts'
+import { metricOf, testSockets } from './socket-suite.ts'
 
 t.setTimeout(600_000)
 
+interface Case {
+  readonly name: string
+  readonly skip?: string | undefined
+  readonly flags?: readonly string[]
+  readonly node?: readonly string[]
+  /** Why each fast path is not taken, where that differs from this process. */
+  readonly problems: { readonly sends?: string, readonly fetches?: string, readonly clients?: string }
+}
+
+/** `.ci/run` installs the oldest supported release here. */
+const node24 = join(projectRoot, 'node_modules/.node-24/node_modules/.bin/node')
 const problem = ffiProblem()
-const cases = [
-  { name: 'by default', banner: problem === undefined ? 'sendfile' : `copied, because ${problem}` },
-  { name: 'with --io portable', flags: ['--io', 'portable'], banner: 'copied, because io is portable' },
-  ...problem !== undefined ? [] : [
-    { name: 'without node:ffi', node: '--no-experimental-ffi', banner: 'copied, because node:ffi is missing' }
-  ]
+const noFfi = problem ?? 'node:ffi is missing or turned off'
+const noMoves = 'this Node.js or system cannot pass sockets between threads'
+const portable = 'io is portable'
+const usual = { sends: sendRingProblem(), fetches: problem, clients: canTransferSockets() ? undefined : noMoves }
+const cases: Case[] = [
+  { name: 'by default', problems: {} },
+  {
+    name: 'with --io portable',
+    flags: ['--io', 'portable'],
+    problems: { sends: portable, fetches: portable, clients: portable }
+  },
+  {
+    name: 'without node:ffi',
+    skip: problem,
+    node: [process.execPath, '--no-experimental-ffi'],
+    problems: { sends: noFfi, fetches: noFfi }
+  },
+  ...['io_uring_setup', 'io_uring_register'].map(call => ({
+    name: `that may not call ${call}`,
+    skip: usual.sends,
+    node: [process.execPath, join(import.meta.dirname, 'refusing.ts'), call, process.execPath],
+    problems: { sends: `${call} failed with EPERM` }
+  })),
+  {
+    name: 'on Node 24',
+    skip: existsSync(node24) ? undefined : 'Node 24 is not installed; see .ci/run',
+    node: [node24],
+    problems: { sends: noFfi, fetches: noFfi, clients: noMoves }
+  }
 ]
 
-for (const { name, flags = [], node = '', banner } of cases) {
-  t.test(`a broker ${name}`, async t => {
+for (const { name, skip, flags = [], node = [process.execPath], problems } of cases) {
+  t.test(`a broker ${name}`, { skip }, async t => {
     const dataDir = join(await temporaryFolder(t), 'data')
+    const jobsPort = await freePort()
     const broker = await startRingmq({
       flush: 'os',
       threads: 2,
       dataDir,
-      flags: ['--jobs-port', '0', ...flags],
-      env: { NODE_OPTIONS: node }
+      flags: ['--jobs-port', String(jobsPort), ...flags],
+      node
     })
     await using stack = new AsyncDisposableStack()
     stack.defer(async () => await broker.stop())
-    const connect = async (): Promise<RawClient> =>
-      stack.adopt(await RawClient.connect(`127.0.0.1:${broker.port}`), client => client.close())
-    const metric = async (name: string): Promise<number> => {
-      const page = await (await fetch(`http://127.0.0.1:${broker.port}/metrics`)).text()
-      return Number(new RegExp(`^ringmq_${name} (\\d+)`, 'm').exec(page)![1])
-    }
+    const served = { port: broker.port, jobsPort }
     const output = (): string => readFileSync(`${dataDir}.log`, 'utf8')
-
-    const [client, slow] = [await connect(), await connect()]
-    await createTopic(client, 'orders', 2)
-    const stored: Buffer[] = []
-    for (const partition of [0, 1]) {
-      const batches = Array.from({ length: 16 }, (_, offset) => batchOf([`${partition}-${offset} `.repeat(50_000)]))
-      for (const batch of batches) await append(client, 'orders', partition, batch)
-      stored.push(Buffer.concat(batches.map((batch, offset) => {
-        stamp(batch, 0, offset, 0)
-        return batch
-      })))
-    }
-    const bytes = stored[0]!.length + stored[1]!.length
-    const from = [0, 1].map(partition => ({ topic: 'orders', partition, bytes }))
-    /** Fetches everything, and compares all but the terms. */
-    const isServed = async (client: RawClient, version: number): Promise<boolean> =>
-      [...partitionsOf(await fetchFrom(client, from, { version })).values()].every(({ records }, partition) => {
-        const copy = Buffer.from(records!)
-        for (let at = 0; at < copy.length; at += 12 + copy.readInt32BE(at + 8)) copy.writeInt32BE(0, at + 12)
-        return copy.equals(stored[partition]!)
-      })
-
-    t.same(await Promise.all([4, 12, 12].map(async version => await isServed(client, version))), [true, true, true])
-    slow.socket.pause()
-    const late = isServed(slow, 12)
-    await until(async () => await metric('fetched_file_bytes_total') === 4 * bytes)
-    t.equal(await deleteTopic(client, 'orders'), 0)
-    slow.socket.resume()
-    t.equal(await late, true, 'a response that has begun outlasts its topic')
-
     await until(() => output().includes('Try next'))
-    t.match(output(), `  fetches  ${banner}`)
-    t.notMatch(output(), 'ExperimentalWarning')
-    if (banner === 'sendfile' && !expectsSendfile) return
-    t.equal(await metric('sendfile_threads'), banner === 'sendfile' ? 2 : 0)
-    t.equal(await metric('sendfile_bytes_total') > bytes, banner === 'sendfile')
+
+    await testSockets(t, served)
+
+    const { sends, fetches, clients } = { ...usual, ...problems }
+    const says = (label: string, fast: string, slow: string, problem: string | undefined): boolean =>
+      t.match(output(), `  ${label.padEnd(9)}${problem === undefined ? fast : `${slow}, because ${problem}`}`)
+    says('sends', 'batched with io_uring', 'one by one', sends)
+    says('fetches', 'sendfile', 'copied', fetches)
+    says('clients', 'move to', 'stay on their thread', clients)
+    t.equal(await metricOf(served, 'uring_threads'), sends === undefined ? 2 : 0)
+    t.equal(await metricOf(served, 'uring_sends_total') > 0, sends === undefined)
+    if (clients !== undefined) t.equal(await metricOf(served, 'connection_moves_total'), 0)
+    if (fetches !== undefined || expectsSendfile) {
+      t.equal(await metricOf(served, 'sendfile_threads'), fetches === undefined ? 2 : 0)
+      t.equal(await metricOf(served, 'sendfile_bytes_total') > 8_000_000, fetches === undefined)
+    }
+    await broker.stop()
+    t.match(output(), 'RingMQ has stopped cleanly')
+    t.notMatch(output(), /Warning|"level":"error"/)
   })
 }
 

@@ -6,6 +6,7 @@ import type { BrokerConfig } from '../../base/config/config.ts'
 import { defaultJobsListenerName } from '../../base/config/listener-names.ts'
 import { type ListenerConfig, listenersOf } from '../../base/config/listeners.ts'
 import { version } from '../../base/package-version.ts'
+import { batchedSendsProblem } from '../../broker/batched-sends.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { movesProblem } from '../../broker/moves-problem.ts'
 import { sendfileProblem } from '../../broker/sendfile.ts'
@@ -26,6 +27,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  flush    ${config.logFlush}`,
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
     ...threads === 1 ? [] : [`  clients  ${movesText(config)}`],
+    `  sends    ${sendsText(config)}`,
     `  fetches  ${problem === undefined ? 'sendfile' : `copied, because ${problem}`}`,
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
     ...config.httpConsole === 'off' ? [] : [`  console  ${consoleText(broker, listeners)}`],
@@ -58,6 +60,11 @@ function consoleText (broker: Broker, listeners: readonly ListenerConfig[]): str
 function movesText (config: BrokerConfig): string {
   const problem = movesProblem(config)
   return problem === undefined ? 'move to the thread of their partitions' : `stay on their thread, because ${problem}`
+}
+
+function sendsText (config: BrokerConfig): string {
+  const problem = batchedSendsProblem(config)
+  return problem === undefined ? 'batched with io_uring' : `one by one, because ${problem}`
 }
 
 function policy ({ tls, login, principal, mechanisms, certificate }: ListenerConfig): string {

@@ -30,6 +30,7 @@ import type { ActorSystem } from '../../runtime/actor-system.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
+import type { WriteBatch } from '../write-batch.ts'
 import type { Logins } from '../login/logins.ts'
 import type { ActorRequest } from './actor-request.ts'
 import { type ClientsReply, type ClientsRequest, type ConnectedClient, respondAboutClients } from './client-reports.ts'
@@ -71,6 +72,8 @@ export interface GatewayOptions {
    */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
   readonly credits: Credits
+  /** Collects the writes of all sessions at the end of a turn. */
+  readonly writes?: WriteBatch | undefined
   /** Undefined if security is off. */
   readonly openRights?: ((source: SecuritySource) => { security: SecurityCache, rights: Rights }) | undefined
   readonly audit?: Audit
@@ -150,6 +153,7 @@ export class Gateway implements Actor {
 
   readonly #runtime: GatewayOptions['runtime']
   readonly #credits: Credits
+  readonly #writes: GatewayOptions['writes']
   readonly #inFlight: RequestsInFlight
   readonly #joins = new MergedJoins(this)
   readonly #servers: ProtocolServer[] = []
@@ -161,7 +165,8 @@ export class Gateway implements Actor {
   /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
   readonly #waiters: Waiter[] = []
 
-  constructor ({ self, incarnation, controller, groups, links, runtime, credits, openRights, audit }: GatewayOptions) {
+  constructor (options: GatewayOptions) {
+    const { self, incarnation, controller, groups, links, runtime, credits, writes, openRights, audit } = options
     this.self = self
     this.controller = controller
     this.links = links
@@ -172,6 +177,7 @@ export class Gateway implements Actor {
     this.coordinators = new Coordinators(this.metadata, groups)
     this.#runtime = runtime
     this.#credits = credits
+    this.#writes = writes
     this.#inFlight = new RequestsInFlight(incarnation, (target, bytes) => {
       if (bytes > 0) this.release(target, bytes)
       if (this.#waiters.length > 0) this.#resumeWaiters()
@@ -451,7 +457,12 @@ export class Gateway implements Actor {
   #flush (): void {
     const dirty = this.#dirty
     this.#dirty = this.#spare
-    for (let i = 0; i < dirty.length; i++) dirty[i]!.flush()
+    this.#writes?.begin(dirty.length)
+    try {
+      for (let i = 0; i < dirty.length; i++) dirty[i]!.flush()
+    } finally {
+      this.#writes?.end()
+    }
     dirty.length = 0
     this.#spare = dirty
     for (const server of this.#servers) server.turnEnded?.()

@@ -1,0 +1,134 @@
+/**
+ * Collects the short writes that a thread makes at the end of a turn, one for each connection, and passes them to the
+ * kernel together. Node still owns each socket: whatever the kernel does not take at once is written through Node,
+ * which then waits for room or reports the error.
+ */
+import type net from 'node:net'
+
+/** Longer writes go to their socket directly, because the copy would cost more than the batch saves. */
+export const batchedBytesMax = 8 * 1024
+export const batchMemoryBytes = 64 * 1024
+
+/** Sends to several non-blocking sockets at once, as `SendRing` of src/linux does. */
+export interface Sender {
+  readonly sendsMax: number
+  readonly memory: Uint8Array
+  /** Why the sender takes no more sends; undefined while it works. */
+  readonly problem: string | undefined
+  queue(socket: number, start: number, bytes: number): void
+  /** @returns for each send, how many bytes the socket took; not positive if it took none */
+  submit(): ArrayLike<number>
+  close(): void
+}
+
+export interface WriteBatchParts {
+  /** Called once, when a turn first has responses for several connections. It may throw. */
+  openSender(memoryBytes: number): Sender
+  onSent(writes: number): void
+  /** Called at most once. All later writes go to their sockets directly. */
+  onUnavailable(reason: string): void
+}
+
+/** The descriptor is read from the handle just before it is used, because the number of a closed one is reused. */
+type Holder = { readonly _handle: { readonly fd: number } | null }
+
+export class WriteBatch {
+  /** Changes whenever the collected writes leave. A write is waiting as long as this is what {@link add} returned. */
+  number = 1
+  readonly #parts: WriteBatchParts
+  #sender: Sender | undefined
+  #isClosed = false
+  #isCollecting = false
+  /** The first `#count` elements describe the writes, which lie back to back in the sender's memory. */
+  readonly #sockets: Array<net.Socket | undefined> = []
+  readonly #ends: number[] = []
+  #count = 0
+  #bytes = 0
+
+  constructor (parts: WriteBatchParts) {
+    this.#parts = parts
+  }
+
+  /** Collects writes until {@link end}, which must be called before the event loop goes on. */
+  begin (connections: number): void {
+    // A lone write is no cheaper through the sender.
+    if (connections < 2 || this.#isClosed) return
+    if (this.#sender === undefined) this.#open()
+    this.#isCollecting = this.#sender !== undefined
+  }
+
+  /**
+   * Copies `parts` as one write to a socket that has nothing queued. Until that write has left, the socket must not be
+   * written to, ended or transferred; call {@link send} first.
+   *
+   * @param bytes  the total length of `parts`
+   * @returns the {@link number} of the batch, or 0 if the caller must write to the socket itself
+   */
+  add (socket: net.Socket, parts: readonly Uint8Array[], bytes: number): number {
+    if (!this.#isCollecting || bytes > batchedBytesMax) return 0
+    if (this.#count === this.#sender!.sendsMax || this.#bytes + bytes > batchMemoryBytes) this.send()
+    // After a failed write the socket is errored, and nothing may be sent behind the gap.
+    if (this.#sender === undefined || !socket.writable) return 0
+    const { memory } = this.#sender
+    for (let i = 0; i < parts.length; i++) {
+      memory.set(parts[i]!, this.#bytes)
+      this.#bytes += parts[i]!.length
+    }
+    this.#sockets[this.#count] = socket
+    this.#ends[this.#count++] = this.#bytes
+    return this.number
+  }
+
+  /** Passes each collected write to the kernel or to Node. */
+  send (): void {
+    const count = this.#count
+    if (count === 0) return
+    const sender = this.#sender!
+    const sockets = this.#sockets
+    const ends = this.#ends
+    this.#count = this.#bytes = 0
+    this.number++
+    try {
+      for (let i = 0, start = 0; i < count; start = ends[i++]!) {
+        sender.queue((sockets[i] as unknown as Holder)._handle?.fd ?? -1, start, ends[i]! - start)
+      }
+      const sent = sender.submit()
+      for (let i = 0, start = 0; i < count; start = ends[i++]!) {
+        const rest = start + Math.max(0, sent[i]!)
+        if (rest < ends[i]!) sockets[i]!.write(sender.memory.slice(rest, ends[i]))
+        sockets[i] = undefined
+      }
+      this.#parts.onSent(count)
+    } catch (error) {
+      // It is unknown what these clients have got, so their streams cannot continue.
+      for (const socket of sockets.splice(0)) socket?.destroy(error as Error)
+    }
+    if (sender.problem !== undefined) this.#giveUp(sender.problem)
+  }
+
+  end (): void {
+    this.#isCollecting = false
+    this.send()
+  }
+
+  /** Releases the sender. It must not be called between {@link begin} and {@link end}. */
+  close (): void {
+    this.#isClosed = true
+    this.#isCollecting = false
+    this.#sender?.close()
+    this.#sender = undefined
+  }
+
+  #open (): void {
+    try {
+      this.#sender = this.#parts.openSender(batchMemoryBytes)
+    } catch (error) {
+      this.#giveUp((error as Error).message)
+    }
+  }
+
+  #giveUp (reason: string): void {
+    this.close()
+    this.#parts.onUnavailable(reason)
+  }
+}
