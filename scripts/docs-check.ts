@@ -2,6 +2,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { page as compatibilityPage, pageWithRecorded } from './compatibility-table.ts'
 import { pageWithTable } from './configuration-table.ts'
+import { page as httpApiPage, pageWithRoutes } from './http-api-table.ts'
 import { page as protocolPage, pageWithTables } from './protocol-table.ts'
 import { folder, referencePages } from './reference/pages.ts'
 
@@ -9,6 +10,7 @@ const reference = referencePages()
 const pages: ReadonlyArray<readonly [page: string, current: (text: string) => string, command: string]> = [
   ['docs/reference/configuration.md', pageWithTable, 'npm run docs:configuration'],
   [protocolPage, pageWithTables, 'npm run docs:protocol'],
+  [httpApiPage, pageWithRoutes, 'npm run docs:http-api'],
   [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
   // A page that nothing writes any more should be gone.
   ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page =>

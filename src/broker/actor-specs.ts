@@ -1,4 +1,5 @@
 /** The broker's actors: their names for the supervisor, their ids for messages, and the specs they are created from. */
+import type { ShownSetting } from '../base/config/shown-settings.ts'
 import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
@@ -57,6 +58,8 @@ export interface ReactorInit {
   /** The main thread derives these two, so that no other thread loads the settings' parser. */
   readonly defaults: BrokerConfig
   readonly listenerConfigs: readonly ListenerConfig[]
+  /** The settings as operators see them, for DescribeBroker. */
+  readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer
   /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer

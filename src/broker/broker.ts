@@ -6,6 +6,7 @@
  *  threads spawned -> modules loaded --+
  * ```
  */
+import { shownSettings } from '../base/config/shown-settings.ts'
 import { availableParallelism } from 'node:os'
 import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
 import { listenersOf } from '../base/config/listeners.ts'
@@ -72,6 +73,8 @@ export interface BrokerHooks {
    * Whether the broker runs without the job queue's port if that is taken. Set it if the user did not choose the port.
    */
   readonly mayMissJobs?: boolean
+  /** The flag, variable or file that gave each setting, for the console. @internal */
+  readonly sources?: ReadonlyMap<string, string>
   /** Aborts a start that waits for the other brokers of its cluster. */
   readonly signal?: AbortSignal
 }
@@ -182,6 +185,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const init = place.then(async found => ({
     ...reactorInit(config, threads, words, logging, found),
     consoleSocket,
+    shownSettings: shownSettings(config, hooks.sources),
     securityFiles: (await securityFiles).current
   }))
   try {

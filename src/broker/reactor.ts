@@ -371,6 +371,7 @@ class Reactor {
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),
+      describeBroker: async () => await (await import('./broker-facts.ts')).brokerFacts(init, this.#ports.disk),
       security: brokerSecurity(init, this.#ports.securityFiles, this.#total),
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)

@@ -25,6 +25,7 @@ import { deleteRecords } from './apis/delete-records.ts'
 import { deleteTopics } from './apis/delete-topics.ts'
 import { describeAcls } from './apis/describe-acls.ts'
 import { describeAlerts } from './apis/describe-alerts.ts'
+import { describeBroker } from './apis/describe-broker.ts'
 import { describeClientQuotas } from './apis/describe-client-quotas.ts'
 import { describeCluster } from './apis/describe-cluster.ts'
 import { describeConfigs } from './apis/describe-configs.ts'
@@ -163,6 +164,7 @@ export const apis = {
   alterSilence,
   testWebhooks,
   whoAmI,
+  describeBroker,
   clusterStatus,
   drainBroker,
   securityStatus,

@@ -37,7 +37,7 @@ export async function open (address: string, path: string, sending: Sending = {}
 export async function send (address: string, path: string, sending?: Sending): Promise<Reply> {
   const response = await open(address, path, sending)
   const body = await text(response)
-  const isJson = body !== '' && response.headers['content-type']?.includes('json') === true
+  const isJson = body !== '' && /[/+]json/.test(response.headers['content-type'] ?? '')
   return { status: response.statusCode!, headers: response.headers, text: body, json: isJson ? JSON.parse(body) : {} }
 }
 

@@ -5,6 +5,7 @@ import { expandHome, homeWarning } from './home-path.ts'
 import {
   type DurationUnit,
   durationWarning,
+  exactDuration,
   exactSize,
   parseDuration,
   parseSize,
@@ -372,4 +373,13 @@ export function checkValues<Settings extends Record<string, Setting>> (
     }
   }
   return values as Values<Settings>
+}
+
+/** Formats a value as it could be written in a configuration file. */
+export function asWritten (value: unknown, unit: Setting['unit']): string {
+  if (Array.isArray(value) && value.some(item => typeof item === 'object' || String(item).includes(','))) {
+    return JSON.stringify(value)
+  }
+  if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
+  return unit === 'ms' ? exactDuration(value) : exactSize(value)
 }

@@ -91,6 +91,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     { ...config, lowerSecurity: flags.lowerSecurity === true },
     {
       mayMissJobs: !given.has('jobsPort'),
+      sources: given,
       onStuck,
       onFolderLost,
       onStopProgress: () => late?.refresh(),

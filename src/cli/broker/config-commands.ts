@@ -2,8 +2,7 @@
 import { clientSettings, loadClient } from '../../base/config/client-config.ts'
 import { settingFlag, settings } from '../../base/config/config.ts'
 import { isClientFile } from '../../base/config/config-file.ts'
-import { type Setting, shownValue } from '../../base/config/setting.ts'
-import { exactDuration, exactSize } from '../../base/text/units.ts'
+import { asWritten, type Setting, shownValue } from '../../base/config/setting.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -52,13 +51,4 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
     : { owner: 'broker' as const, settings, ...loadBrokerConfig(flags, file) }
   for (const warning of warnings) printNote(`ringmq: ${warning}`)
   return loaded
-}
-
-/** Formats a value as it could be written in a configuration file. */
-function asWritten (value: unknown, unit: Setting['unit']): string {
-  if (Array.isArray(value) && value.some(item => typeof item === 'object' || String(item).includes(','))) {
-    return JSON.stringify(value)
-  }
-  if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
-  return unit === 'ms' ? exactDuration(value) : exactSize(value)
 }

@@ -7,7 +7,7 @@ import type { ClientFlags, Session } from '../client-session.ts'
 import { labelOf, nameOf, planAsJson, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printLine, printResult } from '../terminal/output.ts'
-import { type Move, planAdd, type PlanBroker, planDrain, PlanError } from './reassignment-plan.ts'
+import { type Move, planAdd, planDrain, PlanError, usable } from '../../client/admin/reassignment-plan.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { waitUntilNone } from './wait.ts'
@@ -206,12 +206,6 @@ export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags)
 
 async function currentPlacement (admin: ClusterAdmin): Promise<Placed[]> {
   return await admin.placed(await admin.moving())
-}
-
-/** Returns the brokers that may receive replicas. `added` is always included, even if it is draining or stopping. */
-function usable ({ brokers }: ClusterStatus, added?: number): PlanBroker[] {
-  return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving))
-    .map(({ nodeId, rack }) => ({ id: nodeId, rack }))
 }
 
 function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], ...input: Input): Move[] {

@@ -2,7 +2,7 @@
 import { formatAddress } from '../../base/address.ts'
 import { printable } from '../../base/text/printable.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
-import type { Assignment, Move } from './reassignment-plan.ts'
+import type { Assignment, Move } from '../../client/admin/reassignment-plan.ts'
 import { plural, Table } from '../terminal/table.ts'
 
 /** The maximum number of partitions in a table. Further ones are only counted. */

@@ -1,23 +1,15 @@
 /** Implements `group list`, `describe`, `reset-offsets` and `delete`. */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { retrying } from '../../client/deadlines.ts'
-import { byPartition, type Group, GroupAdmin, type GroupOffset } from '../../client/admin/group-admin.ts'
-import { type Position, readLag } from '../../client/admin/group-lag.ts'
+import { byPartition, type Group, GroupAdmin, type GroupOffset, memberErrors } from '../../client/admin/group-admin.ts'
+import { positionsOf, readLag } from '../../client/admin/group-lag.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
-import {
-  parseTarget,
-  parseTopic,
-  planReset,
-  type ResetPartition,
-  type Target,
-  type TargetFlags,
-  type TopicChoice
-} from './offset-reset.ts'
+import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
+import { parseTarget, parseTopic, type TargetFlags, type TopicChoice } from './offset-reset.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -68,18 +60,6 @@ export async function describeGroups (session: Session, { group: names = [], jso
   }
   if (json === true) return printJson(shown.map(({ group, lag }) => groupAsJson(group, lag)))
   console.log(shown.map(({ group, lag }) => groupAsText(group, lag)).join('\n\n'))
-}
-
-/** Returns the group's committed offsets, and the assigned partitions that have no committed offset yet. */
-function positionsOf ({ members = [] }: Group, offsets: readonly GroupOffset[]): Position[] {
-  const positions = new Map<string, Position>()
-  for (const { topic, partitions } of members.flatMap(({ assignment = [] }) => assignment)) {
-    for (const partition of partitions) positions.set(`${topic}/${partition}`, { topic, partition, committed: null })
-  }
-  for (const { topic, partition, offset } of offsets) {
-    positions.set(`${topic}/${partition}`, { topic, partition, committed: offset })
-  }
-  return [...positions.values()]
 }
 
 export async function resetOffsets (session: Session, flags: GroupFlags): Promise<void> {
@@ -138,7 +118,6 @@ async function partitionsToReset (
   const topics = new Map(
     (await cluster.existingTopics([...new Set(choices.map(({ topic }) => topic))])).map(topic => [topic.name, topic])
   )
-  const offsets = new Map(committed.map(({ topic, partition, offset }) => [`${topic}/${partition}`, offset]))
   const found = new Map<string, ResetPartition>()
   for (const { topic: name, partitions } of choices) {
     const topic = topics.get(name)
@@ -156,23 +135,8 @@ async function partitionsToReset (
         exitCode.notFound
       )
     }
-    const wanted = topic.partitions.filter(({ index }) => partitions === undefined || partitions.includes(index))
-    const leaderless = wanted.find(({ leader }) => leader < 0)
-    if (leaderless !== undefined) {
-      throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `${name}/${leaderless.index} has no leader`)
-    }
-    const indexes = wanted.map(({ index }) => index)
-    const ranges = await cluster.offsets(topic, indexes)
-    const fromTime = target.kind === 'time' ? await cluster.offsetsAt(topic, indexes, target.ms) : undefined
-    for (const [partition, range] of ranges) {
-      const label = `${name}/${partition}`
-      found.set(label, {
-        topic: name,
-        partition,
-        committed: offsets.get(label) ?? null,
-        range,
-        fromTime: fromTime?.get(partition)
-      })
+    for (const one of await resetPartitionsOf(cluster, topic, partitions, committed, target)) {
+      found.set(`${name}/${one.partition}`, one)
     }
   }
   return [...found.values()]
@@ -271,15 +235,6 @@ const stopFirst = ({ config }: Session, name: string, purpose: string): string =
   `stop its consumers first to ${purpose} (a killed consumer is a member until its session expires); see ${
     commandLine(`group describe --group ${shellWord(name)}`, config)
   }`
-
-/** The errors with which brokers reject an operation that requires an empty group. */
-const memberErrors = [
-  'NON_EMPTY_GROUP',
-  'UNKNOWN_MEMBER_ID',
-  'ILLEGAL_GENERATION',
-  'REBALANCE_IN_PROGRESS',
-  'STALE_MEMBER_EPOCH'
-]
 
 /** Runs an operation that requires an empty group, and explains the error if a member has joined in the meantime. */
 async function withoutMembers (

@@ -5,7 +5,7 @@ import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import type { BrokerInfo } from '../../client/cluster/cluster.ts'
 import type { Group, GroupMember, GroupSummary } from '../../client/admin/group-admin.ts'
 import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
-import type { Change } from './offset-reset.ts'
+import type { Change } from '../../client/admin/offset-reset.ts'
 import { plural, Table } from '../terminal/table.ts'
 
 /** The maximum number of partitions per topic in a member's row. The partition table shows the full assignment. */

@@ -1,4 +1,5 @@
 /** Implements `jobs stats`, `peek`, `kick`, `delete`, `bury`, `release`, `touch` and `pause`. */
+import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
@@ -8,7 +9,7 @@ import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseTo
 import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { reject, spanAsText } from '../terminal/times.ts'
+import { reject } from '../terminal/times.ts'
 import { commandLine, shellWord, type TargetFlags } from '../command-line.ts'
 
 const defaultCount = 20
@@ -141,7 +142,7 @@ export async function finishJobs (
     left.slice(0, reasonsMax).map(async id => {
       const job = await client.find(id)
       if (job !== undefined) await client.checkRight({ token, to }, job.tube)
-      return reasonOf(id, job, token)
+      return whyUnchanged(id, job, token)
     })
   )
   throw new CliError(
@@ -151,14 +152,6 @@ export async function finishJobs (
 }
 
 const reasonsMax = 10
-
-function reasonOf (id: number, job: SeenJob | undefined, token: number): string {
-  if (job === undefined) return `there is no job ${id}`
-  if (job.state !== 'reserved') {
-    return `job ${id} is ${job.state}${token === 0 ? '' : ', because its time to run expired'}`
-  }
-  return `job ${id} is reserved by a worker for another ${spanAsText(job.remainingMs)}`
-}
 
 export async function pauseTube (
   { cluster, config }: Session,

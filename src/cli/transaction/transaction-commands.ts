@@ -1,7 +1,13 @@
 /** Implements `transactions list`, `describe` and `abort`, for transactions that hold up consumers. */
 import { systemClock } from '../../base/clock.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { isOpen, openStates, TransactionAdmin, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
+import {
+  abortProblem,
+  isOpen,
+  openStates,
+  TransactionAdmin,
+  type TransactionInfo
+} from '../../client/admin/transaction-admin.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printResult } from '../terminal/output.ts'
@@ -87,20 +93,6 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
     flags,
     `aborted the transaction of ${id}${left?.state === 'PrepareAbort' ? `; ${waitsFor(session, left)}` : ''}`
   )
-}
-
-/**
- * Returns why the abort did not succeed, or undefined if it did. The coordinator also accepts the request if the
- * producer has already ended the transaction, so only the state afterwards shows the outcome. That state describes the
- * same transaction if the epoch has grown by at most one.
- */
-function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
-  const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity
-  const state = epochs <= 1 ? after!.state : 'Empty'
-  if (state.endsWith('Abort')) return undefined
-  if (state.endsWith('Commit')) return 'was not aborted: its producer committed it first'
-  if (state === 'Ongoing' && epochs === 0) return 'is still open: its coordinator was busy; try again'
-  return 'has ended, but its coordinator no longer knows whether it was committed or aborted'
 }
 
 const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>

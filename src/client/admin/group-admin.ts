@@ -266,3 +266,12 @@ function reject (
     }
   }
 }
+
+/** The errors with which brokers reject an operation that requires an empty group. */
+export const memberErrors = [
+  'NON_EMPTY_GROUP',
+  'UNKNOWN_MEMBER_ID',
+  'ILLEGAL_GENERATION',
+  'REBALANCE_IN_PROGRESS',
+  'STALE_MEMBER_EPOCH'
+]

@@ -3,7 +3,7 @@ import { BrokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
-import { byPartition } from './group-admin.ts'
+import { byPartition, type Group, type GroupOffset } from './group-admin.ts'
 import { endOf, messagesIn } from '../reader/topic-reader.ts'
 import { fetchBatches } from '../cluster/wire.ts'
 
@@ -100,7 +100,7 @@ const fetchesMax = 10
  * Returns the age in seconds of the first message at or after `offset`: undefined if there is no such message, and null
  * if the age cannot be determined.
  */
-async function ageOfNext (
+export async function ageOfNext (
   cluster: Cluster,
   topic: TopicInfo,
   partition: number,
@@ -122,4 +122,16 @@ async function ageOfNext (
     offset = endOf(fetched.records, offset)
   }
   return undefined
+}
+
+/** Returns the group's committed offsets, and the assigned partitions that have no committed offset yet. */
+export function positionsOf ({ members = [] }: Pick<Group, 'members'>, offsets: readonly GroupOffset[]): Position[] {
+  const positions = new Map<string, Position>()
+  for (const { topic, partitions } of members.flatMap(({ assignment = [] }) => assignment)) {
+    for (const partition of partitions) positions.set(`${topic}/${partition}`, { topic, partition, committed: null })
+  }
+  for (const { topic, partition, offset } of offsets) {
+    positions.set(`${topic}/${partition}`, { topic, partition, committed: offset })
+  }
+  return [...positions.values()]
 }

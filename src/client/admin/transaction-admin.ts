@@ -193,7 +193,7 @@ export class TransactionAdmin {
   }
 }
 
-function infoOf (
+export function infoOf (
   row: ResponseToRead<typeof describeTransactions>['transactions'][number],
   coordinator: BrokerInfo
 ): TransactionInfo {
@@ -209,4 +209,18 @@ function infoOf (
       .sort((a, b) => a.topic < b.topic ? -1 : 1),
     coordinator
   }
+}
+
+/**
+ * Returns why the abort did not succeed, or undefined if it did. The coordinator also accepts the request if the
+ * producer has already ended the transaction, so only the state afterwards shows the outcome. That state describes the
+ * same transaction if the epoch has grown by at most one.
+ */
+export function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
+  const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity
+  const state = epochs <= 1 ? after!.state : 'Empty'
+  if (state.endsWith('Abort')) return undefined
+  if (state.endsWith('Commit')) return 'was not aborted: its producer committed it first'
+  if (state === 'Ongoing' && epochs === 0) return 'is still open: its coordinator was busy; try again'
+  return 'has ended, but its coordinator no longer knows whether it was committed or aborted'
 }

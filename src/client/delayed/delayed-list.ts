@@ -124,16 +124,21 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
   }
 }
 
+/**
+ * Yields the messages by due time, then by partition, then by offset.
+ * @param after  the last message of an earlier listing, which was due at `fromMs`
+ */
 export async function* listDelayed (
   router: TopicRouter,
   topic: KnownTopic,
-  { fromMs, untilMs }: DueRange
+  { fromMs, untilMs }: DueRange,
+  after = { partition: -1, offset: -1 }
 ): AsyncGenerator<DelayedMessage, void, undefined> {
   const limit = Math.max(pageMin, Math.min(pageMax, Math.floor(listedMax / topic.partitions.length)))
   let open = topic.partitions.map(({ index }): Listing => ({
     partition: index,
-    fromMs,
-    afterOffset: -1,
+    fromMs: index < after.partition ? fromMs + 1 : fromMs,
+    afterOffset: index === after.partition ? after.offset : -1,
     rows: [],
     isLast: false
   }))
@@ -156,8 +161,9 @@ export async function* listDelayed (
     )
     // No later page can contain a message that is due before this time.
     const knownMs = open.reduce((least, { fromMs, isLast }) => isLast ? least : Math.min(least, fromMs), Infinity)
+    const slowest = open.find(({ fromMs, isLast }) => !isLast && fromMs === knownMs)?.partition ?? Infinity
     const known = open.flatMap(listing => {
-      const later = listing.rows.findIndex(({ dueMs }) => dueMs > knownMs)
+      const later = listing.rows.findIndex(({ dueMs }) => dueMs > (listing.partition > slowest ? knownMs - 1 : knownMs))
       return listing.rows.splice(0, later < 0 ? listing.rows.length : later).map(row => ({
         partition: listing.partition,
         row

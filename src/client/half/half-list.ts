@@ -36,10 +36,11 @@ const pageMessages = 1000
 export async function* listHalves (
   router: TopicRouter,
   topic: KnownTopic,
-  inDoubtOnly: boolean
+  inDoubtOnly: boolean,
+  after = -1
 ): AsyncGenerator<HalfMessage, void, undefined> {
   for (const { index: partition } of topic.partitions) {
-    for (let afterOffset = -1, isLast = false; !isLast;) {
+    for (let afterOffset = after, isLast = false; !isLast;) {
       const page = await requestPartition(
         router,
         halfState,

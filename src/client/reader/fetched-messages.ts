@@ -31,10 +31,15 @@ export interface ReceivedMessage {
 }
 
 /** The maximum decompressed size of a batch. It is far above what producers send, but safe for a command-line tool. */
-const unpackedBytesMax = 2 ** 30
+let unpackedBytesMax = 2 ** 30
+
+/** Lowers the limit for this whole process, whose memory it protects. A larger batch then counts as damaged. */
+export function limitUnpackedBytes (bytes: number): void {
+  unpackedBytesMax = bytes
+}
 
 /** Yields the position of each complete batch. A truncated batch at the end is left for the next fetch. */
-function* batchesIn (bytes: Uint8Array): Generator<number> {
+export function* batchesIn (bytes: Uint8Array): Generator<number> {
   for (let at = 0; bytes.length - at >= batchHeaderBytes;) {
     const size = batchBytesOf(bytes, at)
     if (size < batchHeaderBytes || size > bytes.length - at) return
@@ -61,11 +66,13 @@ export interface DamagedBatch {
  * Yields the messages of fetched batches from the requested offset on. Control batches are skipped.
  *
  * @param onDamage  called for each batch with damaged records, which is then skipped
+ * @param isWanted  gets the decompressed records of each batch, and can spare the work of decoding them
  * @throws RecordError or CompressionError for a damaged batch if there is no `onDamage`
  */
 export function* messagesIn (
   { bytes, offset: start, end }: FetchedBatches,
-  onDamage?: (batch: DamagedBatch) => void
+  onDamage?: (batch: DamagedBatch) => void,
+  isWanted?: (records: Uint8Array) => boolean
 ): Generator<ReceivedMessage> {
   for (const at of batchesIn(bytes)) {
     if (isControl(bytes, at)) continue
@@ -77,6 +84,7 @@ export function* messagesIn (
         bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)),
         unpackedBytesMax
       )
+      if (isWanted?.(payload) === false) continue
       const appendTime = isLogAppendTime(bytes, at) ? maxTimestampOf(bytes, at) : undefined
       const baseTimestamp = baseTimestampOf(bytes, at)
       for (

@@ -6,6 +6,8 @@ import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
 import type { DescribedSetting } from '../../base/config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import type { ResponseOf } from '../../protocol/api.ts'
+import type { describeBroker } from '../../protocol/apis/describe-broker.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
@@ -43,6 +45,8 @@ export interface RequestOptions {
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
   /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */
   readonly brokerSettings: ReadonlyMap<string, DescribedSetting>
+  /** Returns the response to DescribeBroker, with the settings. If absent, that response is empty. */
+  readonly describeBroker?: () => Promise<ResponseOf<typeof describeBroker>>
   /** The log level of all threads. If absent, clients see no loggers. */
   readonly logLevel?: Pick<SharedLevel, 'get' | 'set'> | undefined
   readonly topicMetrics?: TopicMetrics

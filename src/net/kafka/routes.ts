@@ -36,6 +36,7 @@ import { handleHalfCheck } from './requests/half-check.ts'
 import { handleHalfState } from './requests/halves.ts'
 import { handleJobFind, handleJobFinish, handleJobPut, handleJobReserve, handleJobTubes } from './requests/jobs.ts'
 import { handleListTransactions } from './requests/list-transactions.ts'
+import { handleDescribeBroker } from './requests/describe-broker.ts'
 import { handleDescribeLogDirs } from './requests/log-dirs.ts'
 import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
 import {
@@ -118,6 +119,7 @@ export const routes: Routes = {
   describeAlerts: loadedLate('describeAlerts'),
   alterSilence: loadedLate('alterSilence'),
   testWebhooks: loadedLate('testWebhooks'),
+  describeBroker: handleDescribeBroker,
   drainBroker: handleDrainBroker,
   unregisterBroker: handleUnregisterBroker,
   updateFeatures: handleUpdateFeatures,

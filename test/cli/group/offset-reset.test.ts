@@ -1,11 +1,6 @@
 import t from 'tap'
-import {
-  parseTarget,
-  parseTopic,
-  planReset,
-  type Target,
-  type TargetFlags
-} from '../../../src/cli/group/offset-reset.ts'
+import { planReset, type Target } from '../../../src/client/admin/offset-reset.ts'
+import { parseTarget, parseTopic, type TargetFlags } from '../../../src/cli/group/offset-reset.ts'
 
 const now = Date.parse('2026-01-01T00:00:00Z')
 

@@ -1430,6 +1430,27 @@ export const responses: readonly GoldenResponse[] = [
       00`)
   },
   {
+    api: apis.describeBroker,
+    version: 0,
+    correlationId: 22,
+    message: {
+      errorCode: 0,
+      version: '1',
+      startedMs: 9,
+      threads: [{ connections: 2 }],
+      dataDir: 'd',
+      totalBytes: 8,
+      freeBytes: 7,
+      settings: [{ name: 'n', value: 'v', source: 's', fallback: 'f', description: '' }]
+    },
+    frame: frame(`
+      00000016 00 00000000 0000 00 02 31 0000000000000009
+      02 00000002 00
+      02 64 0000000000000008 0000000000000007
+      02 02 6e 02 76 02 73 02 66 01 00
+      00`)
+  },
+  {
     api: apis.securityStatus,
     version: 0,
     correlationId: 22,

@@ -142,6 +142,10 @@ const clusterCases = [
   }),
   ...casesOf('testWebhooks', { all: { needs: ['Cluster Alter'], request: () => ({}) } }),
   ...casesOf('whoAmI', { oneself: { needs: [], request: () => ({}) } }),
+  ...casesOf('describeBroker', {
+    facts: { needs: ['Cluster Describe'], request: () => ({}) },
+    settings: { needs: ['Cluster DescribeConfigs'], request: () => ({ withSettings: true }) }
+  }),
   ...casesOf('securityStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
   ...casesOf('explainAccess', {
     oneself: { needs: [], request: () => question },

@@ -31,7 +31,7 @@ const group = {
   ...lagTotals,
   inRate: rate,
   outRate: rate,
-  topics: v.array(v.object({ topic: v.string(), ...lagTotals, inRate: rate, outRate: rate }))
+  topics: v.array(v.object({ topic: v.string(), ...lagTotals, inRate: rate }))
 }
 
 export const groupSummary = v.object({ ...group, members: known })
@@ -57,7 +57,7 @@ export const groupDetails = v.object({
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     ...lagTotals,
-    stillSeconds: doc(v.number(), 'For how long the committed offset has been seen not to move despite a lag.')
+    isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   findings: doc(v.array(finding), 'Why the group lags, the most likely cause first.'),
   incomplete

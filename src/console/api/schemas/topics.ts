@@ -20,7 +20,7 @@ import { endpoint, type Shape } from './endpoint.ts'
 export const ofTopic = { topic: topicName }
 export const ofPartition = { topic: topicName, partition: int32() }
 
-export const rate = doc(known, 'Per second, over up to a minute. Null until a second request gives a second sample.')
+export const rate = doc(known, 'Per second, from the latest samples of the history.')
 
 export const lagTotals = {
   lag: doc(known, 'The number of offsets that are left to read.'),
@@ -37,7 +37,8 @@ const topic = {
   messages: doc(known, 'The number of offsets between the start and the end, which includes markers and gaps.'),
   bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
   inRate: rate,
-  groups: v.array(v.object({ group: v.string(), ...lagTotals, outRate: rate })),
+  outRate: rate,
+  groups: v.array(v.object({ group: v.string(), ...lagTotals })),
   lag: doc(known, 'The largest lag of a group.'),
   lagSeconds: known
 }
@@ -57,7 +58,6 @@ export const topicDetails = v.object({
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     bytes: known,
-    inRate: rate,
     slots: doc(known, 'The number of ordering slots that lead to this partition.')
   })),
   skew: doc(known, 'The messages of the fullest partition, divided by the mean of the others.'),

@@ -2,7 +2,7 @@
 import { clusterResource, Operation } from '../../../base/domain/acl.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
-import { cluster, needs, topic } from './needs.ts'
+import { cluster, depending, needs, topic } from './needs.ts'
 import { deniedTopics } from './partition-rows.ts'
 import { amended, chain, type Rules, whole } from './rule.ts'
 
@@ -18,6 +18,7 @@ type ClusterApi =
   'describeCluster' |
   'describeQuorum' |
   'describeLogDirs' |
+  'describeBroker' |
   'clusterStatus' |
   'listConnections' |
   'closeConnection' |
@@ -35,6 +36,10 @@ export const clusterRules: Rules<ClusterApi> = {
   describeCluster: amended(withClusterOperations),
   describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
   describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
+  describeBroker: whole<'describeBroker'>(
+    depending(({ withSettings }) => withSettings ? needs(DescribeConfigs, cluster) : describes),
+    denial => denial
+  ),
   clusterStatus: whole(describes, denial => ({ ...denial, clusterId: '' })),
   listConnections: whole(describes, denial => denial),
   listAudit: whole(altersSecurity, denial => denial),

@@ -8,7 +8,7 @@ import {
   type PlanBroker,
   planDrain,
   PlanError
-} from '../../../src/cli/cluster/reassignment-plan.ts'
+} from '../../../src/client/admin/reassignment-plan.ts'
 
 interface Cluster {
   readonly brokers: readonly PlanBroker[]

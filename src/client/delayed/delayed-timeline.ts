@@ -1,10 +1,10 @@
-/** `delay why` collects and explains what the cluster still knows about one message. */
+/** Collects and explains what the cluster still knows about one message. */
 import { leadingBroker } from '../../base/domain/thread-node.ts'
-import type { Cluster, TopicInfo } from '../../client/cluster/cluster.ts'
-import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
-import { parseMessageId } from '../../client/delayed/message-id.ts'
-import { messagesIn, readBatches, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
-import { spanAsText } from '../terminal/times.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { DelayedMessage } from './delayed-message.ts'
+import { parseMessageId } from './message-id.ts'
+import { messagesIn, readBatches, type ReceivedMessage } from '../reader/topic-reader.ts'
+import { spanAsText } from '../../base/text/span.ts'
 
 /** A delivery counts as late only above this time, because messages are delivered in batches. */
 const lateMsMin = 1000

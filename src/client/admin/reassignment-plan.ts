@@ -3,6 +3,7 @@
  * load, never puts two replicas of a partition on one broker, and keeps the number of racks. The functions are pure:
  * the same assignment gives the same plan.
  */
+import type { ClusterStatus } from './cluster-admin.ts'
 export interface PlanBroker {
   readonly id: number
   readonly rack: string | null
@@ -194,4 +195,10 @@ class Loads {
     this.add(from, -1, leads)
     this.add(to, 1, leads)
   }
+}
+
+/** Returns the brokers that may receive replicas. `added` is always included, even if it is draining or stopping. */
+export function usable ({ brokers }: ClusterStatus, added?: number): PlanBroker[] {
+  return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving))
+    .map(({ nodeId, rack }) => ({ id: nodeId, rack }))
 }

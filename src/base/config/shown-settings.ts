@@ -1,0 +1,23 @@
+/** The broker's settings as operators see them in the console. */
+import { type BrokerConfig, brokerConfig, settingNames, settings } from './config.ts'
+import { asWritten, type Setting, shownValue } from './setting.ts'
+
+export interface ShownSetting {
+  readonly name: string
+  readonly value: string
+  readonly source: string
+  readonly fallback: string
+  readonly description: string
+}
+
+/** @param sources  the flag, variable or file of each setting that was given; an embedded broker has none */
+export function shownSettings (config: BrokerConfig, sources?: ReadonlyMap<string, string>): ShownSetting[] {
+  const defaults = brokerConfig()
+  return settingNames.map(name => {
+    const setting: Setting = settings[name]
+    const written = (values: BrokerConfig): string => asWritten(shownValue(setting, values[name]), setting.unit)
+    const [value, fallback] = [written(config), written(defaults)]
+    const source = sources?.get(name) ?? (sources !== undefined || value === fallback ? 'default' : 'startBroker')
+    return { name: setting.key, value, source, fallback, description: setting.meaning }
+  })
+}

@@ -1,0 +1,12 @@
+/** Explains why a request to finish a job changed nothing. */
+import { spanAsText } from '../../base/text/span.ts'
+import type { SeenJob } from './job-client.ts'
+
+/** @param job  the job as it is now */
+export function whyUnchanged (id: number, job: SeenJob | undefined, token: number): string {
+  if (job === undefined) return `there is no job ${id}`
+  if (job.state !== 'reserved') {
+    return `job ${id} is ${job.state}${token === 0 ? '' : ', because its time to run expired'}`
+  }
+  return `job ${id} is reserved by a worker for another ${spanAsText(job.remainingMs)}`
+}

@@ -1,0 +1,81 @@
+/** Converts between bytes and their forms in JSON, and serves bytes as downloads. */
+import { isUtf8 } from 'node:buffer'
+import { parseExactly } from './exact-json.ts'
+import { invalid } from './problem.ts'
+import type { Bytes, BytesIn } from './schemas/common.ts'
+
+export interface Showing {
+  readonly as: 'text' | 'json' | 'base64'
+  readonly truncate?: number | undefined
+}
+
+export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+
+export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showing): Bytes {
+  const size = bytes.length
+  const isText = as !== 'base64' && isUtf8(bytes)
+  let end = Math.min(size, truncate)
+  // Text is not cut within a character.
+  if (isText) { while (end < size && (bytes[end]! & 0xc0) === 0x80) end-- }
+  const facts = end < size ? { size, truncated: true } as const : { size }
+  if (!isText) return { base64: bufferOf(bytes).toString('base64', 0, end), ...facts }
+  const text = bufferOf(bytes).toString('utf8', 0, end)
+  return { ...(as === 'json' && end === size ? jsonIn(text) : undefined) ?? { text }, ...facts }
+}
+
+/** JSON that is nested more deeply could exhaust the stack of whoever writes or reads the response. */
+const depthMax = 100
+const isShallow = (value: unknown, depth = 0): boolean =>
+  typeof value !== 'object' || value === null ||
+  (depth < depthMax && Object.values(value).every(inner => isShallow(inner, depth + 1)))
+
+/** Returns undefined if the text is not JSON. */
+export function jsonIn (text: string): { json: unknown } | undefined {
+  try {
+    const json = parseExactly(text.replace(/^\uFEFF/, ''))
+    return isShallow(json) ? { json } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+interface Content {
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  readonly headers: ReadonlyArray<{ readonly key: string, readonly value: Uint8Array | null }>
+}
+
+export function showContent ({ key, value, headers }: Content, showing: Showing) {
+  const show = (bytes: Uint8Array | null): Bytes | null => bytes === null ? null : showBytes(bytes, showing)
+  return {
+    key: show(key),
+    value: show(value),
+    headers: headers.map(({ key, value }) => ({ name: key, value: show(value) }))
+  }
+}
+
+export const sizeOf = ({ key, value, headers }: Content): number =>
+  headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0) + overheadBytes, overheadBytes) +
+  (key?.length ?? 0) + (value?.length ?? 0)
+
+/** Roughly the memory of a message or header without its bytes. */
+const overheadBytes = 200
+
+export function bytesFrom (given: BytesIn | null): Uint8Array | string | null {
+  if (given === null || typeof given === 'string') return given
+  if ('text' in given) return given.text
+  if ('base64' in given) return Buffer.from(given.base64, 'base64')
+  if (!isShallow(given.json)) throw invalid(`json may be nested ${depthMax} levels deep; send deeper values as text`)
+  return JSON.stringify(given.json)
+}
+
+/** The headers keep a browser from rendering what a producer has written. */
+export const attachment = (body: Uint8Array | ReadableStream, type: string, filename: string): Response =>
+  new Response(body, {
+    headers: {
+      'content-type': type,
+      'content-disposition': `attachment; filename="${filename}"`,
+      'x-content-type-options': 'nosniff',
+      'cache-control': 'no-store'
+    }
+  })

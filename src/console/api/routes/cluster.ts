@@ -1,0 +1,226 @@
+/** The routes for the cluster, its brokers, and the placement of replicas. */
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
+import { type Move, planAdd, planDrain, PlanError, usable } from '../../../client/admin/reassignment-plan.ts'
+import { check, isDenial } from '../../../client/errors/broker-error.ts'
+import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
+import { describeBroker } from '../../../protocol/apis/describe-broker.ts'
+import type { Door } from '../../door.ts'
+import { padded, pageOf } from '../paging.ts'
+import { conflict, notFound } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/cluster.ts'
+import type { Setting } from '../schemas/common.ts'
+import { currentSamples } from '../survey/samples.ts'
+import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
+
+export const clusterRoutes = [
+  route(schemas.getCluster, async door => {
+    const survey = new Survey(door)
+    const { status, brokers } = await members(survey)
+    return {
+      id: status?.clusterId ?? null,
+      controller: status?.controllerId ?? null,
+      featureLevel: status?.featureLevel ?? null,
+      brokers: brokers.length,
+      brokersUp: brokers.filter(({ state }) => state !== 'down' && state !== 'unknown').length,
+      partitions: status?.partitions ?? null,
+      leaderless: status?.leaderless ?? null,
+      underReplicated: status?.underReplicated ?? null,
+      reassigning: status?.reassigning ?? null,
+      incomplete: survey.gaps
+    }
+  }),
+
+  route(schemas.listBrokers, async (door, { query }) => {
+    const survey = new Survey(door)
+    const page = pageOf((await members(survey)).brokers, ({ id }) => padded(id), query)
+    const items = await Promise.all(page.items.map(async member => (await describe(survey, member, false)).broker))
+    return { ...page, items, incomplete: survey.gaps }
+  }),
+
+  route(schemas.getBroker, async (door, { params: { id } }) => {
+    const survey = new Survey(door)
+    const member = (await members(survey)).brokers.find(broker => broker.id === id)
+    if (member === undefined) throw unknownBroker(id)
+    const { broker, settings } = await describe(survey, member, true)
+    return { ...broker, settings, incomplete: survey.gaps }
+  }),
+
+  route(schemas.removeBroker, async (door, { params: { id } }) => await (await about(door, [id])).admin.unregister(id)),
+
+  route(schemas.drainBroker, async (door, { params: { id }, body: { dryRun } }) => {
+    const { admin, status } = await about(door, [id])
+    const others = usable(status).filter(broker => broker.id !== id)
+    const moves = await admin.placed(await admin.moving()).then(placed => planDrain(placed, others, id))
+      .catch((error: unknown) => {
+        throw error instanceof PlanError ? conflict('INVALID_REPLICA_ASSIGNMENT', error.message) : error
+      })
+    if (!dryRun) await admin.drain(id, true)
+    return planOf(moves, dryRun)
+  }),
+
+  route(schemas.stopDraining, async (door, { params: { id } }) => {
+    await (await about(door, [id])).admin.drain(id, false)
+  }),
+
+  route(schemas.fillBroker, async (door, { params: { id }, body: { dryRun } }) => {
+    const { admin, status } = await about(door, [id])
+    const { fenced, draining } = status.brokers.find(({ nodeId }) => nodeId === id)!
+    if (fenced) throw conflict('BROKER_NOT_AVAILABLE', `broker ${id} is down; start it first`)
+    const moves = planAdd(await admin.placed(await admin.moving()), usable(status, id), id)
+    if (!dryRun && draining) await admin.drain(id, false)
+    if (!dryRun) await admin.reassign(moves)
+    return planOf(moves, dryRun)
+  }),
+
+  route(schemas.listMoves, async (door, { query }) => {
+    const survey = new Survey(door)
+    await members(survey)
+    const list = async () => await new ClusterAdmin(door.cluster).moving()
+    const moving = survey.gaps.length > 0 ? [] : await survey.attempt('the moves', list) ?? []
+    const moves = moving.map(({ topic, partition, target, adding, removing }) => ({
+      topic,
+      partition,
+      from: [...target.filter(id => !adding.includes(id)), ...removing],
+      to: target
+    }))
+    return {
+      ...pageOf(moves, ({ topic, partition }) => `${topic} ${padded(partition)}`, query),
+      incomplete: survey.gaps
+    }
+  }),
+
+  route(schemas.movePartition, async (door, { params, body: { to, dryRun } }) => {
+    const { admin } = await about(door, to)
+    const from = await replicasOf(door, admin, params)
+    const moves = from.join() === to.join() ? [] : [{ ...params, from, replicas: to }]
+    if (!dryRun) await admin.reassign(moves, true)
+    return planOf(moves, dryRun)
+  }),
+
+  route(schemas.cancelMove, async ({ cluster }, { params }) => {
+    await new ClusterAdmin(cluster).reassign([{ ...params, replicas: null }])
+  }),
+
+  route(schemas.transferLeader, async (door, { params, body: { broker } }) => {
+    const admin = new ClusterAdmin(door.cluster)
+    const replicas = await replicasOf(door, admin, params)
+    if (!replicas.includes(broker)) {
+      const detail = `broker ${broker} has no replica of this partition, which is on ${
+        replicas.join(', ')
+      }; move it first`
+      throw conflict('INVALID_REPLICA_ASSIGNMENT', detail)
+    }
+    // Leader balancing would undo the election of any but the preferred replica.
+    if (replicas[0] !== broker) await admin.reassign([{ ...params, replicas: [...new Set([broker, ...replicas])] }])
+    await admin.electPreferred(params)
+  })
+]
+
+type Member = Omit<schemas.Broker, 'version' | 'startedMs' | 'threads' | 'disk'>
+
+/** Without a controller, the brokers are those that the metadata last named. */
+async function members (survey: Survey): Promise<{ status: ClusterStatus | undefined, brokers: Member[] }> {
+  const { door } = survey
+  const live = await door.cluster.brokers()
+  const status = await survey.attempt('the facts that the controller keeps', async () => {
+    const response = await door.request(clusterStatus, 0, {})
+    if (response.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) check(response.errorCode, response.errorMessage)
+    return response
+  })
+  if (status === undefined) {
+    const unknown = { rack: null, isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
+    return {
+      status,
+      brokers: live.map(broker => ({ ...broker, ...unknown, name: String(broker.id), state: 'unknown' }))
+    }
+  }
+  check(status.errorCode, status.errorMessage, { cluster: 'Describe' })
+  const brokers = status.brokers.map((
+    { nodeId, name, host, port, rack, replicas, leaders, behind, ...flags }
+  ): Member => ({
+    id: nodeId,
+    name,
+    host,
+    port,
+    rack,
+    state: flags.fenced ? 'down' : flags.leaving ? 'stopping' : flags.draining ? 'draining' : 'up',
+    isController: nodeId === status.controllerId,
+    isVoter: status.voters.some(voter => voter.nodeId === nodeId),
+    replicas,
+    leaders,
+    behind
+  }))
+  return { status, brokers }
+}
+
+/** Adds what only the broker itself knows. */
+async function describe (
+  survey: Survey,
+  member: Member,
+  withSettings: boolean
+): Promise<{ broker: schemas.Broker, settings: Setting[] }> {
+  const { id, state } = member
+  if (state === 'down') survey.note('BROKER_NOT_AVAILABLE', `broker ${id} is down`)
+  const ask = async (withSettings: boolean) => {
+    const response = await survey.door.request(describeBroker, 0, { withSettings }, id)
+    check(response.errorCode, response.errorMessage)
+    return response
+  }
+  const own = state === 'down'
+    ? undefined
+    : await survey.attempt('the details', async () =>
+      await ask(withSettings).catch(async (error: unknown) => {
+        if (!isDenial(error)) throw error
+        return await ask(false)
+      }), id)
+  const sample = own === undefined ? undefined : await currentSamples(survey, ['thread.utilization'], id)
+  const broker = {
+    ...member,
+    version: own?.version ?? null,
+    startedMs: own?.startedMs ?? null,
+    threads: own?.threads.map(({ connections }, index) => ({
+      index,
+      connections,
+      busy: sample!('thread.utilization', String(index))
+    })) ?? [],
+    disk: own === undefined || own.totalBytes < 0
+      ? null
+      : { path: own.dataDir, totalBytes: own.totalBytes, freeBytes: own.freeBytes }
+  }
+  return {
+    broker,
+    settings: own?.settings.map(({ fallback, ...setting }) => ({ ...setting, default: fallback })) ?? []
+  }
+}
+
+const unknownBroker = (id: number): Error => notFound(`there is no broker ${id}`, 'BROKER_ID_NOT_REGISTERED')
+
+/** @throws Refusal  unless the cluster has all these brokers */
+async function about (
+  { cluster }: Door,
+  ids: readonly number[]
+): Promise<{ admin: ClusterAdmin, status: ClusterStatus }> {
+  const admin = new ClusterAdmin(cluster)
+  const status = await admin.status()
+  for (const id of ids) if (!status.brokers.some(({ nodeId }) => nodeId === id)) throw unknownBroker(id)
+  return { admin, status }
+}
+
+/** For a partition that is moving, these are its replicas afterwards. */
+async function replicasOf (
+  door: Door,
+  admin: ClusterAdmin,
+  { topic, partition }: { readonly topic: string, readonly partition: number }
+): Promise<readonly number[]> {
+  const info = await topicOf(door, topic)
+  requirePartitions(info, [partition])
+  const moving = (await admin.moving()).find(move => move.topic === topic && move.partition === partition)
+  return moving?.target ?? info.partitions[partition]!.replicas
+}
+
+const planOf = (moves: readonly Move[], dryRun: boolean) => ({
+  executed: !dryRun,
+  moves: moves.map(({ replicas, topic, partition, from }) => ({ topic, partition, from, to: replicas }))
+})

@@ -1,0 +1,150 @@
+/** The routes for the messages that a group has given up on. */
+import { isDenial } from '../../../client/errors/broker-error.ts'
+import { shown } from '../../../client/errors/error.ts'
+import { type Choice, DeadLetterBox } from '../../../client/retries/dead-letter-box.ts'
+import { choiceOf } from '../../../client/retries/dead-letters.ts'
+import type { DeadLetter } from '../../../client/retries/failed-message.ts'
+import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
+import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
+import type { Door } from '../../door.ts'
+import { type Showing, showContent } from '../bytes.ts'
+import { chunksOf, cursorOf, keyIn, padded, pageOf } from '../paging.ts'
+import { invalid, notFound, problemOf } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/dead-letters.ts'
+import { explainDenial } from '../survey/rights.ts'
+import { largest, Survey } from '../survey/survey.ts'
+
+/** Counting reads every letter. After this time the counts so far are returned, as incomplete. */
+const countingMs = 5000
+const patternsMax = 100
+const pageBytesMax = 4 * 2 ** 20
+
+export const deadLetterRoutes = [
+  route(schemas.listBoxes, async (door, { query }) => {
+    const survey = new Survey(door)
+    const page = pageOf(await findDeadLetters(door.cluster), retryOf, query)
+    const items: schemas.DeadLetterBox[] = []
+    const timeout = AbortSignal.timeout(countingMs)
+    for (const some of chunksOf(page.items, 8)) {
+      items.push(...(await Promise.all(some.map(async names => await count(survey, names, timeout)))).flat())
+    }
+    return { ...page, items, incomplete: survey.gaps }
+  }),
+
+  route(schemas.getBox, async (door, { params }) => {
+    const survey = new Survey(door)
+    const [box] = await count(survey, await find(door, params), AbortSignal.timeout(countingMs))
+    if (box === undefined) throw notFound('the dead letters can no longer be read')
+    return { ...box, incomplete: survey.gaps }
+  }),
+
+  route(schemas.listLetters, async (door, { params, query }) => {
+    const isChosen = choice(query)
+    const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
+    // The partitions arrive interleaved, so the page is the smallest keys of all letters.
+    const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
+    let [beyond, pageBytes] = ['z', 0]
+    for await (const letter of new DeadLetterBox(door.parts, await find(door, params)).letters(door.signal)) {
+      const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
+      if (key <= after || key >= beyond || !isChosen(letter)) continue
+      const bytes = Math.min(letter.value?.length ?? 0, query.truncate ?? Infinity)
+      page.splice(page.findLastIndex(other => other.key < key) + 1, 0, { key, bytes, letter: show(letter, query) })
+      pageBytes += bytes
+      while (page.length > query.limit || (pageBytes > pageBytesMax && page.length > 1)) {
+        const last = page.pop()!
+        beyond = last.key
+        pageBytes -= last.bytes
+      }
+    }
+    const cursor = beyond === 'z' ? null : cursorOf(page.at(-1)!.key)
+    return { items: page.map(({ letter }) => letter), cursor, incomplete: [] }
+  }),
+
+  route(schemas.settleLetters, async (door, { params, body: { all = false, dryRun, ...filter } }) => {
+    if (all === Object.values(filter).some(value => value !== undefined)) {
+      throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
+    }
+    const isChosen = choice(filter)
+    const box = new DeadLetterBox(door.parts, await find(door, params))
+    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, door.signal) }
+    let count = 0
+    for await (const letter of box.letters(door.signal)) if (isChosen(letter)) count++
+    return { executed: false, count }
+  })
+]
+
+async function find (door: Door, { topic, group }: Pick<RetryNames, 'topic' | 'group'>): Promise<RetryNames> {
+  const names = (await findDeadLetters(door.cluster)).find(names => names.topic === topic && names.group === group)
+  const { deadLetters } = names ?? retryNames(topic, group)
+  await explainDenial(door, 'Read', 'topic', deadLetters)
+  if (names !== undefined) return names
+  await explainDenial(door, 'DescribeConfigs', 'topic', deadLetters)
+  throw notFound(`group ${shown(group)} has no dead letters of topic ${topic}`)
+}
+
+/** Errors with one cause differ in their ids, times and counts. Short numbers stay, as they are mostly status codes. */
+const patternOf = (error: string | null): string =>
+  (error ?? '').split('\n', 1)[0]!.slice(0, 200)
+    .replace(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b(?=[a-f]*\d)[0-9a-f]{8,}\b/gi, '#')
+    .replace(/(?<!(?:HTTP|status|code):? \d*)\d+/gi, '#').toWellFormed()
+
+function choice (
+  { ids, key, error, pattern }: Parameters<typeof choiceOf>[0] & { pattern?: string | undefined }
+): Choice {
+  const isChosen = choiceOf({ ids, key, error })
+  return letter => isChosen(letter) && (pattern === undefined || patternOf(letter.error) === pattern)
+}
+
+/** Returns no box if the caller may not read it. */
+async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): Promise<schemas.DeadLetterBox[]> {
+  const { topic, group, deadLetters } = names
+  const { parts, signal } = survey.door
+  const errors = new Map<string, { -readonly [Name in keyof schemas.ErrorGroup]: schemas.ErrorGroup[Name] }>()
+  let [count, lastMs] = [0, null as number | null]
+  try {
+    for await (const letter of new DeadLetterBox(parts, names).letters(AbortSignal.any([signal, timeout]))) {
+      const [pattern, error, ms] = [patternOf(letter.error), letter.error ?? '', letter.lastFailure?.getTime() ?? null]
+      count++
+      lastMs = largest([lastMs, ms])
+      if (!errors.has(pattern) && errors.size < patternsMax) {
+        errors.set(pattern, { pattern, error, count: 0, firstMs: ms, lastMs: ms })
+      }
+      const same = errors.get(pattern)
+      if (same === undefined) {
+        survey.note(
+          'TOO_MANY_PATTERNS',
+          `${deadLetters} has more than the ${patternsMax} kinds of errors that are listed`
+        )
+        continue
+      }
+      same.count++
+      if (ms !== null && ms < (same.firstMs ?? Infinity)) same.firstMs = ms
+      if (ms !== null && ms >= (same.lastMs ?? 0)) Object.assign(same, { error, lastMs: ms })
+    }
+  } catch (error) {
+    if (isDenial(error)) return []
+    if (timeout.aborted) {
+      survey.note('TIMEOUT', `not all letters in ${deadLetters} were counted in ${countingMs / 1000} s`)
+    } else survey.note(problemOf(error).code ?? 'CORRUPT_MESSAGE', `${deadLetters}: ${problemOf(error).detail}`)
+  }
+  const sorted = [...errors.values()].sort((a, b) => b.count - a.count)
+  return [{ topic, group, deadLetterTopic: deadLetters, count, lastMs, errors: sorted }]
+}
+
+function show (letter: DeadLetter, showing: Showing): schemas.DeadLetter {
+  const { id, partition, offset, timestamp, key, value, attempts, error, firstFailure, lastFailure } = letter
+  const headers = Object.entries({ ...letter.headers, ...letter.repeatedHeaders })
+    .flatMap(([key, values]) => [values].flat().map(value => ({ key, value })))
+  return {
+    id,
+    partition,
+    offset,
+    timestamp,
+    ...showContent({ key, value, headers }, showing),
+    attempts,
+    error,
+    firstFailureMs: firstFailure?.getTime() ?? null,
+    lastFailureMs: lastFailure?.getTime() ?? null
+  }
+}

@@ -1,0 +1,187 @@
+/** The routes for delayed messages and half messages. */
+import { systemClock } from '../../../base/clock.ts'
+import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'
+import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
+import type { DelayedMessage, MessageName } from '../../../client/delayed/delayed-message.ts'
+import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
+import { parseMessageId } from '../../../client/delayed/message-id.ts'
+import { shown } from '../../../client/errors/error.ts'
+import { listHalves } from '../../../client/half/half-list.ts'
+import { delayedList } from '../../../protocol/apis/delayed-list.ts'
+import type { Door } from '../../door.ts'
+import { keyIn, padded, pageOf, takePage } from '../paging.ts'
+import { conflict, invalid, notFound } from '../problem.ts'
+import { route } from '../route.ts'
+import type { InputOf } from '../schemas/endpoint.ts'
+import * as schemas from '../schemas/pending.ts'
+import { askLeaders } from '../survey/partitions.ts'
+import { explainDenial } from '../survey/rights.ts'
+import { Survey, topicOf } from '../survey/survey.ts'
+
+export const delayedRoutes = [
+  route(schemas.countDelayed, async (door, { query }) => {
+    const survey = new Survey(door)
+    const found = await allTotals(survey, await door.cluster.userTopics())
+    const used = Array.from(Map.groupBy(found, ({ topic }) => topic), ([topic, own]) => totalsOf(topic, own))
+      .filter(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)
+    return { ...pageOf(used, ({ topic }) => topic, query), incomplete: survey.gaps }
+  }),
+
+  route(schemas.listDelayed, async (door, { params, query: { since = 0, until = -1, limit, cursor } }) => {
+    const { router } = door.parts
+    const topic = await router.find((await userTopic(door, params.topic)).name, false)
+    const after = cursor === undefined
+      ? undefined
+      : keyIn(cursor, /^(\d{1,16}) (\d{1,9}) (\d{1,15})$/).slice(1).map(Number)
+    const range = { fromMs: after?.[0] ?? since, untilMs: until }
+    const last = after && { partition: after[1]!, offset: after[2]! }
+    const keyOf = ({ due, id }: DelayedMessage): string => `${due!.getTime()} ${id!.split('-').slice(1).join(' ')}`
+    const [{ items, cursor: next }, totals] = await Promise.all([
+      takePage(listDelayed(router, topic, range, last), keyOf, limit),
+      partitionTotals(router, topic)
+    ])
+    return { items: items.map(show), cursor: next, incomplete: [], totals: totalsOf(topic.name, totals) }
+  }),
+
+  route(schemas.getDelayed, async (door, { params }) => {
+    const message = await door.client.delayedProducer().query(await nameIn(door, params))
+    const history = await timelineOf(door.cluster, message, systemClock.wallMs())
+    if (message.state === 'unknown') {
+      throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
+    }
+    return { ...show(message), history }
+  }),
+
+  route(schemas.cancelDelayed, async (door, { params }) => {
+    return changed(await door.client.delayedProducer().cancel(await nameIn(door, params)), 'cancelled')
+  }),
+
+  route(schemas.rescheduleDelayed, async (door, { params, body }) => {
+    const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
+    return changed(await door.client.delayedProducer().reschedule(await nameIn(door, params), atMs), 'waiting')
+  })
+]
+
+export const halfRoutes = [
+  route(schemas.listAllHalves, async (door, { query }) => await halves(door, await door.cluster.userTopics(), query)),
+
+  route(schemas.listHalves, async (door, { params, query }) => {
+    await explainDenial(door, 'Read', 'topic', params.topic)
+    return await halves(door, [await userTopic(door, params.topic)], query)
+  }),
+
+  route(schemas.decideHalf, async (door, { params }) => {
+    await nameIn(door, params)
+    const message = await door.parts.transactions.decide(params.id, params.decision)
+    return changed(message, params.decision === 'commit' ? 'delivered' : 'rolledBack')
+  })
+]
+
+async function userTopic (door: Door, name: string): Promise<TopicInfo> {
+  const topic = await topicOf(door, name)
+  if (topic.internal) throw invalid(`topic ${name} is internal, and has no delayed messages or half messages`)
+  return topic
+}
+
+/** An id alone would reach a message of any topic, so the path's topic is checked. */
+async function nameIn (
+  door: Door,
+  { topic, id }: { readonly topic: string, readonly id: string }
+): Promise<MessageName> {
+  const found = await userTopic(door, topic)
+  if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length) }
+  const place = parseMessageId(id)
+  if (place === undefined) {
+    throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or own: and an idempotency key')
+  }
+  if (!found.id.startsWith(place.topicPrefix)) {
+    throw notFound(`message ${id} belongs to another topic, or to a deleted one`)
+  }
+  return id
+}
+
+const show = ({ due, ...message }: DelayedMessage): schemas.DelayedMessage => ({
+  ...message,
+  dueMs: due?.getTime() ?? null
+})
+
+function changed (message: DelayedMessage, wanted: DelayedMessage['state']): schemas.DelayedMessage {
+  if (message.state === wanted) return show(message)
+  if (message.state === 'unknown') throw notFound('there is no such message, or it ended long ago')
+  throw conflict(
+    'DECIDED_OTHERWISE',
+    `the message cannot be changed in this way, because its state is ${message.state}`
+  )
+}
+
+function totalsOf (topic: string, partitions: readonly PartitionTotals[]): schemas.DelayedTotals {
+  const sum = (name: keyof PartitionTotals): number => partitions.reduce((sum, partition) => sum + partition[name], 0)
+  const dueMs = partitions.reduce(
+    (least, { nextDueMs }) => nextDueMs < 0 ? least : Math.min(least, nextDueMs),
+    Infinity
+  )
+  return {
+    topic,
+    pending: sum('pending'),
+    pendingBytes: sum('pendingBytes'),
+    delivered: sum('delivered'),
+    cancelled: sum('cancelled'),
+    failed: sum('failed'),
+    nextDueMs: dueMs === Infinity ? null : dueMs,
+    lateMs: Math.max(0, systemClock.wallMs() - dueMs)
+  }
+}
+
+/** Unlike the SDK's totals, which take a request for each partition, these take one for each thousand. */
+async function allTotals (
+  survey: Survey,
+  topics: readonly TopicInfo[]
+): Promise<Array<PartitionTotals & { topic: string }>> {
+  const ids = idsOf(topics)
+  const names = new Map(topics.map(topic => [idOf(topic), topic.name]))
+  const found: Array<PartitionTotals & { topic: string }> = []
+  await askLeaders(survey, 'the delayed messages', topics, async (led, leader) => {
+    const wanted = led.map(({ name, partitions }) => ({
+      topicId: ids.get(name)!,
+      partitions: partitions.map(index => ({ index }))
+    }))
+    const response = await survey.door.request(delayedList, 0, { limit: 0, topics: wanted }, leader)
+    for (const { topicId, partitions } of response.topics) {
+      const topic = names.get(topicId)!
+      for (const { index, errorCode, ...totals } of partitions) {
+        if (errorCode === ErrorCode.NONE) found.push({ ...totals, topic, partition: index })
+        else if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
+          survey.note(errorName(errorCode), `broker ${leader} did not report all delayed messages of topic ${topic}`)
+        }
+      }
+    }
+  })
+  return found
+}
+
+async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<typeof schemas.listHalves>['query']) {
+  const survey = new Survey(door)
+  const keyOf = (topic: string, partition: number): string => `${topic} ${padded(partition)}`
+  const [, afterKey = '', afterOffset] = query.cursor === undefined ? [] : keyIn(query.cursor, /^(.*) (\d{1,15})$/)
+  // Half messages count towards the pending bytes, so few partitions need a closer look.
+  const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
+    .map(({ topic, partition }) => ({ topic, partition, key: keyOf(topic, partition) }))
+    .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)
+  async function* all (): AsyncGenerator<schemas.HalfMessage> {
+    for (const { topic: name, partition, key } of used) {
+      const topic = await door.parts.router.find(name, false)
+      const one = { ...topic, partitions: topic.partitions.slice(partition, partition + 1) }
+      const found = listHalves(door.parts.router, one, query.inDoubt, key === afterKey ? Number(afterOffset) : -1)
+      for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
+      door.signal.throwIfAborted()
+    }
+  }
+  const page = await takePage(
+    all(),
+    half => `${keyOf(half.topic, half.partition)} ${half.id.split('-')[2]}`,
+    query.limit
+  )
+  return { ...page, incomplete: survey.gaps }
+}

@@ -1,0 +1,195 @@
+/** The routes for consumer groups, their lag and their offsets. */
+import { systemClock } from '../../../base/clock.ts'
+import { byPartition, GroupAdmin, type GroupOffset, memberErrors } from '../../../client/admin/group-admin.ts'
+import { positionsOf } from '../../../client/admin/group-lag.ts'
+import { planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
+import { openStates } from '../../../client/admin/transaction-admin.ts'
+import { topicsOf } from '../../../client/cluster/topic-ids.ts'
+import { BrokerError } from '../../../client/errors/broker-error.ts'
+import { shown } from '../../../client/errors/error.ts'
+import type { Door } from '../../door.ts'
+import { pageOf } from '../paging.ts'
+import { conflict, invalid, notFound, type Refusal } from '../problem.ts'
+import { route } from '../route.ts'
+import type { InputOf } from '../schemas/endpoint.ts'
+import * as schemas from '../schemas/groups.ts'
+import { showMessage } from '../search/matches.ts'
+import { searchOrWait } from '../search/search.ts'
+import { allGroups, committedOffsets, type ListedGroup, memberCounts } from '../survey/groups.ts'
+import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
+import { ageLimits, type Lag, lagsOf, lagTotals, logsOf } from '../survey/lags.ts'
+import { logEnd, offsetsAt } from '../survey/partitions.ts'
+import { explainDenial } from '../survey/rights.ts'
+import { currentSamples, type Samples } from '../survey/samples.ts'
+import { requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
+import { transactionsIn } from '../survey/transactions.ts'
+
+const sampled = ['topic.messagesIn', 'group.messagesOut', 'group.lagSeconds'] as const
+
+export const groupRoutes = [
+  route(schemas.listGroups, async (door, { query }) => {
+    const survey = new Survey(door)
+    const page = pageOf(await allGroups(survey), ({ name }) => name, query)
+    const [committed, counts, sample] = await Promise.all([
+      committedOffsets(survey, page.items),
+      memberCounts(survey, page.items.filter(({ state }) => state !== 'Empty')),
+      currentSamples(survey, sampled)
+    ])
+    const positions = [...committed].flatMap(([group, offsets]) =>
+      offsets.map(({ topic, partition, offset }) => ({ group, topic, partition, committed: offset }))
+    )
+    const logs = await logsOf(survey, await door.cluster.existingTopics(topicsOf(positions)))
+    const lags = Map.groupBy(await lagsOf(survey, logs, positions, ageLimits.list), ({ group }) => group)
+    const items = page.items.map(group => ({
+      ...summaryOf(group, lags.get(group.name) ?? [], sample),
+      members: group.state === 'Empty' ? 0 : counts.get(group.name) ?? null
+    }))
+    return { ...page, items, incomplete: survey.gaps }
+  }),
+
+  route(schemas.getGroup, async (door, { params }) => await describe(door, params.group)),
+
+  route(schemas.deleteGroup, async (door, { params: { group } }) => {
+    await explainDenial(door, 'Delete', 'group', group)
+    await findGroup(new Survey(door), group)
+    await withoutMembers(group, new GroupAdmin(door.cluster).delete(group))
+  }),
+
+  route(schemas.readAsGroup, async (door, { params: { group }, body }) => {
+    const { topic, isolation } = body
+    const admin = new GroupAdmin(door.cluster)
+    await explainDenial(door, 'Read', 'group', group)
+    if (((await admin.find(group))?.state ?? 'Empty') !== 'Empty') throw hasMembers(group)
+    const committed = (await admin.offsets(group)).filter(offset => offset.topic === topic)
+    const cursor = new Map(committed.map(({ partition, offset }) => [partition, offset]))
+    const { page, positions } = await searchOrWait(door, topic, { isolation, cursor }, body)
+    const offsets = Array.from(positions, ([partition, offset]) => ({ topic, partition, offset }))
+    door.signal.throwIfAborted()
+    if (body.commit) {
+      await commit(door, group, offsets.filter(({ partition, offset }) => cursor.get(partition) !== offset))
+    }
+    return { items: page.items.map(found => showMessage(found, body)), offsets, incomplete: page.incomplete }
+  }),
+
+  route(schemas.commitOffsets, async (door, { params, body }) => await commit(door, params.group, body.offsets)),
+
+  route(schemas.deleteOffsets, async ({ cluster }, { params: { group, topic } }) => {
+    const admin = new GroupAdmin(cluster)
+    const offsets = (await admin.offsets(group)).filter(offset => offset.topic === topic)
+    if (offsets.length === 0) throw notFound(`group ${shown(group)} has no committed offsets of topic ${topic}`)
+    await admin.deleteOffsets(group, offsets)
+  }),
+
+  route(schemas.resetOffsets, async (door, { params: { group }, body }) => {
+    const { cluster } = door
+    const admin = new GroupAdmin(cluster)
+    const [found, committed] = await Promise.all([admin.find(group), admin.offsets(group)])
+    if (body.topic === undefined && body.partitions !== undefined) throw invalid('body.partitions needs body.topic')
+    const topics = body.topic === undefined
+      ? await cluster.existingTopics(topicsOf(committed))
+      : [await topicOf(door, body.topic)]
+    if (topics.length === 0) throw notFound(`group ${shown(group)} has no committed offsets; name a topic`)
+    const target = targetOf(body.to)
+    const partitions = await Promise.all(
+      topics.map(async topic =>
+        await resetPartitionsOf(cluster, topic, requirePartitions(topic, body.partitions), committed, target)
+      )
+    )
+    const changes = partitions.flat().map(one => ({ ...planReset(target, one), end: one.range.end })).sort(byPartition)
+    const offsets = changes.flatMap(({ topic, partition, after }) =>
+      after === null ? [] : [{ topic, partition, offset: after }]
+    )
+    if (!body.dryRun) await commit(door, group, offsets)
+    return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
+  })
+]
+
+function summaryOf (group: ListedGroup, lags: readonly Lag[], sample: Samples): Omit<schemas.GroupSummary, 'members'> {
+  const topics = Array.from(Map.groupBy(lags, ({ topic }) => topic), ([topic, own]) => ({
+    topic,
+    ...lagTotals(own),
+    inRate: sample('topic.messagesIn', topic)
+  }))
+  const { lag, lagSeconds } = lagTotals(lags)
+  return {
+    ...group,
+    lag,
+    lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group.name) || null),
+    inRate: total(topics.map(({ inRate }) => inRate)),
+    outRate: sample('group.messagesOut', group.name),
+    topics
+  }
+}
+
+/** Unlike a lookup of the coordinator, the list does not create the topic of groups. */
+async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
+  const group = (await allGroups(survey)).find(group => group.name === name)
+  if (group !== undefined) return group
+  await explainDenial(survey.door, 'Describe', 'group', name)
+  survey.requireComplete()
+  throw notFound(`there is no group ${shown(name)}; a group begins with its first consumer`, 'GROUP_ID_NOT_FOUND')
+}
+
+async function describe (door: Door, name: string): Promise<schemas.GroupDetails> {
+  const listed = await findGroup(new Survey(door), name)
+  const survey = new Survey(door)
+  const admin = new GroupAdmin(door.cluster)
+  const [found, offsets, sample] = await Promise.all([
+    admin.find(name),
+    admin.offsets(name),
+    currentSamples(survey, sampled)
+  ])
+  const members = (found?.members ?? []).map(member => ({ ...member, assignment: member.assignment ?? [] }))
+  const readers = new Map(
+    members.flatMap(({ id, assignment }) =>
+      assignment.flatMap(({ topic, partitions }) => partitions.map(partition => [`${topic}/${partition}`, id] as const))
+    )
+  )
+  const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
+  // Members may read topics that the caller may not describe.
+  const topics = (await door.cluster.topics(null)).filter(topic => positions.some(one => one.topic === topic.name))
+  const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
+  const logs = await logsOf(survey, topics)
+  const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)
+  const rows = lags.map(({ group, ...lag }) => {
+    const { leader } = logs.topics.get(lag.topic)!.partitions[lag.partition]!
+    const member = readers.get(`${lag.topic}/${lag.partition}`) ?? null
+    return { ...lag, member, leader: leader < 0 ? null : leader, stableEnd: stableEnds.get(lag.topic, lag.partition) }
+  })
+  const keepsUp = rows.filter(row => row.member !== null && row.end !== 0 && row.lagSeconds !== null && !isBehind(row))
+  const partitions = rows.map(row => ({
+    ...row,
+    isStuck: row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
+  }))
+  const group = {
+    ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, sample),
+    assignor: found?.assignor ?? '',
+    members,
+    partitions
+  }
+  const open = partitions.some(isHeld) ? await transactionsIn(survey, openStates) : []
+  return { ...group, findings: lagFindings(group, open, systemClock.wallMs()), incomplete: survey.gaps }
+}
+
+function targetOf (to: InputOf<typeof schemas.resetOffsets>['body']['to']): Target {
+  if (typeof to === 'string') return { kind: to }
+  if ('offset' in to) return { kind: 'offset', offset: to.offset }
+  if ('shift' in to) return { kind: 'shift', by: to.shift }
+  return { kind: 'time', ms: 'time' in to ? to.time : Math.max(0, systemClock.wallMs() - to.ago) }
+}
+
+async function commit ({ cluster }: Door, group: string, offsets: readonly GroupOffset[]): Promise<void> {
+  if (offsets.length > 0) await withoutMembers(group, new GroupAdmin(cluster).commit(group, offsets))
+}
+
+const hasMembers = (group: string): Refusal =>
+  conflict(
+    'NON_EMPTY_GROUP',
+    `group ${shown(group)} has members; stop its consumers first (a killed one is a member until its session expires)`
+  )
+
+async function withoutMembers (group: string, change: Promise<void>): Promise<void> {
+  await change.catch((error: unknown) => {
+    throw error instanceof BrokerError && memberErrors.includes(error.code) ? hasMembers(group) : error
+  })
+}

@@ -1,0 +1,107 @@
+/** The routes that produce, search, follow and export messages. */
+import type { Bytes, RawMessage } from '../../../client/arguments.ts'
+import type { Isolation } from '../../../client/cluster/isolation.ts'
+import type { SentMessage } from '../../../client/producer/message-to-send.ts'
+import { systemClock } from '../../../base/clock.ts'
+import type { Door } from '../../door.ts'
+import { attachment, bytesFrom } from '../bytes.ts'
+import { invalid, notFound, ProblemError, problemOf, Refusal } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/messages.ts'
+import { splitHeader } from '../search/filter.ts'
+import { type Found, showMessage } from '../search/matches.ts'
+import { Search, searchOrWait } from '../search/search.ts'
+import { download, tail } from '../search/streams.ts'
+
+export const messageRoutes = [
+  route(schemas.produce, async (door, { params: { topic }, query: { header, key, ...sending }, body }) => {
+    const headers = header.map(splitHeader).map(([name, value]) => [name, value ?? null] as const)
+    return await prepare(door, { topic, key, value: body, headers: headersOf(headers) }, sending)()
+  }),
+
+  route(schemas.produceBatch, async (door, { params: { topic }, body }) => {
+    const sends = body.messages.map(({ key = null, value, headers, ...sending }) => {
+      const pairs = Array.isArray(headers) ? headers.map(h => [h.name, h.value] as const) : Object.entries(headers)
+      const raw = headersOf(pairs.map(([name, value]) => [name, bytesFrom(value)]))
+      return prepare(door, { topic, key: bytesFrom(key), value: bytesFrom(value), headers: raw }, sending)
+    })
+    const outcomes = await Promise.allSettled(sends.map(async send => await send()))
+    const results = outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : problemOf(outcome.reason))
+    const problems = results.filter(result => 'status' in result)
+    if (problems.length === 0) return { results: results as schemas.Sent[] }
+    const worst = problems.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? problems[0]!
+    const detail = `${problems.length} of ${results.length} messages failed: ${worst.detail}`
+    throw new ProblemError({ ...worst, detail, results })
+  }),
+
+  route(schemas.searchMessages, async (door, { params, query }) => {
+    const { page } = await searchOrWait(door, params.topic, query, query)
+    return { ...page, items: page.items.map(found => showMessage(found, query)) }
+  }),
+
+  route(schemas.tailMessages, async (door, { params, query }, { headers }) => {
+    return await tail(door, params.topic, { ...query, cursor: headers.get('last-event-id') ?? query.cursor })
+  }),
+
+  route(schemas.exportMessages, async (door, { params, query }) => await download(door, params.topic, query)),
+
+  route(schemas.getMessage, async (door, { params, query }) => showMessage(await find(door, params, query), query)),
+
+  route(schemas.downloadMessage, async (door, { params, query }) => {
+    const { topic, partition, offset, part } = params
+    const bytes = (await find(door, params, query))[part]
+    if (bytes === null) throw notFound(`the ${part} of this message is null`)
+    return attachment(bytes, 'application/octet-stream', `${topic}-${partition}-${offset}.${part}.bin`)
+  })
+]
+
+function headersOf (pairs: ReadonlyArray<readonly [string, Bytes | null]>): RawMessage['headers'] {
+  const byName = Map.groupBy(pairs, ([name]) => name)
+  return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(([, value]) => value)]))
+}
+
+type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
+
+/** Checks a message, and returns the function that sends it. A batch sends nothing unless all its messages pass. */
+function prepare ({ client }: Door, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
+  const { partition, timestamp, delay, at, ownId, messageGroup } = sending
+  const isDelayed = delay !== undefined || at !== undefined
+  const choices = Object.entries({ partition, ownId, messageGroup }).filter(([, value]) => value !== undefined)
+  if (choices.length > 1) throw invalid(`${choices[0]![0]} and ${choices[1]![0]} both choose the partition; use one`)
+  if (delay !== undefined && at !== undefined) throw invalid('delay and at exclude each other')
+  if (ownId !== undefined && !isDelayed) throw invalid('ownId needs delay or at; others need a deduplicating topic')
+  const message = { ...content, partition, timestamp }
+  return async () => {
+    if (messageGroup !== undefined) {
+      const delayMs = at === undefined ? delay : Math.max(0, at - systemClock.wallMs())
+      const ordered = { orderKey: messageGroup, message: { ...message, delay: delayMs } }
+      return sentOf(await client.orderedProducer().sendOrdered(ordered))
+    }
+    if (!isDelayed) return sentOf(await client.producer().send(message))
+    const delayed = client.delayedProducer()
+    const { id } = at === undefined
+      ? await delayed.produceDelayedAfter(message, delay!, { ownId })
+      : await delayed.produceDelayedAt(message, at, { ownId })
+    return { partition: Number(id.split('-')[1]), offset: null, id }
+  }
+}
+
+const sentOf = ({ partition, offset, id }: SentMessage): schemas.Sent => ({
+  partition,
+  offset: offset < 0 ? null : offset,
+  id: id ?? null
+})
+
+async function find (
+  door: Door,
+  { topic, partition, offset }: { readonly topic: string, readonly partition: number, readonly offset: number },
+  { isolation }: { readonly isolation: Isolation }
+): Promise<Found> {
+  const search = await Search.open(door, topic, { partition: [partition], from: String(offset), isolation })
+  const { items: [found], incomplete: [gap] } = await search.page(1)
+  if (found?.offset === offset) return found
+  if (gap !== undefined) throw new Refusal(503, gap.code, gap.detail)
+  throw notFound(
+    `${topic}/${partition} has no readable message at offset ${offset}: it may be deleted, or not committed`
+  )
+}

@@ -1,0 +1,136 @@
+/** The routes for topics and their settings. */
+import { checkDeletable, deleteBelow } from '../../../client/admin/topic-admin.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
+import { pageOf } from '../paging.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/topics.ts'
+import { allGroups, committedOffsets } from '../survey/groups.ts'
+import { ageLimits, lagsOf, lagTotals, logsOf } from '../survey/lags.ts'
+import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
+import { currentSamples } from '../survey/samples.ts'
+import { kindsOf, settingsOf } from '../survey/settings.ts'
+import { largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
+
+export const topicRoutes = [
+  route(schemas.listTopics, async (door, { query }) => {
+    const survey = new Survey(door)
+    const all = (await door.cluster.topics(null)).filter(({ internal }) => query.internal || !internal)
+    const page = pageOf(all, ({ name }) => name, query)
+    const { summaries } = await describe(survey, page.items, ageLimits.list)
+    return { ...page, items: summaries, incomplete: survey.gaps }
+  }),
+
+  route(schemas.createTopic, async (door, { body: { settings, ...topic } }) => {
+    await door.client.admin().createTopic({ ...topic, config: asTexts(settings) })
+    const { name, id, partitions } = await topicOf(door, topic.name)
+    return { name, id, partitions: partitions.length, replicas: partitions[0]!.replicas.length }
+  }),
+
+  route(schemas.getTopic, async (door, { params }) => {
+    const survey = new Survey(door)
+    const topic = await topicOf(door, params.topic)
+    // This comes before the ends are read, so that a stable end is never above its end.
+    const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
+    const [{ summaries, logs, sizes }, settings, ordered] = await Promise.all([
+      describe(survey, [topic], ageLimits.details),
+      settingsOf(survey, topic.name),
+      topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(door.cluster, topic))
+    ])
+    const partitions = topic.partitions.map(({ index, leader, replicas, inSync, offline }) => ({
+      partition: index,
+      leader: leader < 0 ? null : leader,
+      replicas,
+      inSync,
+      offline,
+      start: logs.starts.get(topic.name, index),
+      end: logs.ends.get(topic.name, index),
+      stableEnd: stableEnds.get(topic.name, index),
+      bytes: sizes.get(topic.name, index),
+      slots: ordered?.slots[index] ?? null
+    }))
+    const skew = skewOf(partitions.flatMap(({ start, end }) => start === null || end === null ? [] : [end - start]))
+    return { ...summaries[0]!, partitions, skew, settings, incomplete: survey.gaps }
+  }),
+
+  route(schemas.deleteTopic, async ({ client }, { params }) => await client.admin().deleteTopic(params.topic)),
+
+  route(schemas.alterTopic, async ({ client }, { params, body }) => {
+    await client.admin().alterTopic(params.topic, asTexts(body))
+  }),
+
+  route(schemas.addPartitions, async ({ client }, { params, body }) => {
+    await client.admin().addPartitions(params.topic, body.total)
+  }),
+
+  route(schemas.truncateTopic, async ({ cluster }, { params, body: { below, partitions, dryRun } }) => {
+    const { offsets } = await cluster.topicWithOffsets(params.topic, topic => requirePartitions(topic, partitions))
+    const changes = Array.from(offsets, ([partition, { start, end }]) => ({
+      partition,
+      before: start,
+      after: below === 'end' ? end : Math.max(start, Math.min(end, below))
+    }))
+    if (dryRun) await checkDeletable(cluster, params.topic)
+    else await deleteBelow(cluster, params.topic, new Map(changes.map(({ partition, after }) => [partition, after])))
+    return { executed: !dryRun, changes }
+  }),
+
+  route(schemas.placeMessageGroup, async (door, { params: { topic, messageGroup } }) => {
+    await topicOf(door, topic)
+    return (await placedGroups(door.cluster, topic, [messageGroup]))[0]!
+  })
+]
+
+async function describe (survey: Survey, topics: readonly TopicInfo[], limits: Parameters<typeof lagsOf>[3]) {
+  const readLags = async () => {
+    const committed = await committedOffsets(survey, await allGroups(survey))
+    const logs = await logsOf(survey, topics)
+    const positions = [...committed].flatMap(([group, offsets]) =>
+      offsets.map(({ topic, partition, offset }) => ({ group, topic, partition, committed: offset }))
+    )
+    return { logs, lags: Map.groupBy(await lagsOf(survey, logs, positions, limits), ({ topic }) => topic) }
+  }
+  const [{ logs, lags }, sizes, kinds, sample] = await Promise.all([
+    readLags(),
+    sizesOf(survey, topics),
+    kindsOf(survey, topics),
+    currentSamples(survey, ['topic.messagesIn', 'topic.messagesOut', 'group.lagSeconds'])
+  ])
+  const summaries = topics.map(({ name, id, partitions }): schemas.TopicSummary => {
+    const groups = Array.from(Map.groupBy(lags.get(name) ?? [], ({ group }) => group), ([group, own]) => {
+      const { lag, lagSeconds } = lagTotals(own)
+      return { group, lag, lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group) || null) }
+    })
+    return {
+      name,
+      id,
+      kind: kinds.get(name)!,
+      partitions: partitions.length,
+      replicas: partitions[0]?.replicas.length ?? 0,
+      leaderless: partitions.filter(({ leader }) => leader < 0).length,
+      underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
+      messages: total(partitions.map(({ index }) => {
+        const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
+        return start === null || end === null ? null : end - start
+      })),
+      bytes: total(partitions.map(({ index }) => sizes.get(name, index))),
+      inRate: sample('topic.messagesIn', name),
+      outRate: sample('topic.messagesOut', name),
+      groups,
+      lag: largest(groups.map(({ lag }) => lag)),
+      lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds))
+    }
+  })
+  return { summaries, logs, sizes }
+}
+
+/** Returns null for fewer than two partitions or no messages. Empty others count as one message each. */
+function skewOf (counts: readonly number[]): number | null {
+  const most = largest(counts) ?? 0
+  return counts.length < 2 || most === 0 ? null : most / Math.max(1, (total(counts)! - most) / (counts.length - 1))
+}
+
+function asTexts<Value> (settings: Readonly<Record<string, Value>>): Record<string, string | Extract<Value, null>> {
+  const entries = Object.entries(settings).map(([name, value]) => [name, value === null ? null : String(value)])
+  return Object.fromEntries(entries)
+}

@@ -1,0 +1,65 @@
+/** The routes for transactions. */
+import { systemClock } from '../../../base/clock.ts'
+import {
+  abortProblem,
+  isOpen,
+  openStates,
+  TransactionAdmin,
+  type TransactionInfo
+} from '../../../client/admin/transaction-admin.ts'
+import { shown } from '../../../client/errors/error.ts'
+import type { Door } from '../../door.ts'
+import { pageOf } from '../paging.ts'
+import { conflict, notFound } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/pending.ts'
+import { explainDenial } from '../survey/rights.ts'
+import { Survey } from '../survey/survey.ts'
+import { transactionsIn } from '../survey/transactions.ts'
+
+const hangingMs = 5 * 60_000
+
+export const transactionRoutes = [
+  route(schemas.listTransactions, async (door, { query }) => {
+    const survey = new Survey(door)
+    const found = (await transactionsIn(survey, query.all ? [] : openStates))
+      .filter(({ topics }) => query.topic === undefined || topics.some(({ topic }) => topic === query.topic))
+    return { ...pageOf(found.map(show), ({ id }) => id, query), incomplete: survey.gaps }
+  }),
+
+  route(schemas.getTransaction, async (door, { params }) => {
+    const survey = new Survey(door)
+    const transaction = await find(door, params.id)
+    const held = await survey.attempt(
+      'the offsets',
+      async () => await new TransactionAdmin(door.cluster).held(transaction)
+    )
+    return { ...show(transaction), held: held ?? [], incomplete: survey.gaps }
+  }),
+
+  route(schemas.abortTransaction, async (door, { params: { id } }) => {
+    await explainDenial(door, 'Write', 'transactionalId', id)
+    const before = await find(door, id)
+    if (before.state !== 'Ongoing') {
+      throw conflict('INVALID_TXN_STATE', `${shown(id)} has no transaction to abort: its state is ${before.state}`)
+    }
+    const after = await new TransactionAdmin(door.cluster).abort(before)
+    const problem = abortProblem(before, after)
+    if (problem !== undefined) throw conflict('INVALID_TXN_STATE', `the transaction of ${shown(id)} ${problem}`)
+    return show(after!)
+  })
+]
+
+async function find (door: Door, id: string): Promise<TransactionInfo> {
+  const survey = new Survey(door)
+  const [found] = await transactionsIn(survey, [], other => other === id)
+  if (found !== undefined) return found
+  await explainDenial(door, 'Describe', 'transactionalId', id)
+  survey.requireComplete()
+  throw notFound(`there is no transactional id ${shown(id)}`, 'TRANSACTIONAL_ID_NOT_FOUND')
+}
+
+function show (info: TransactionInfo): schemas.Transaction {
+  const openMs = isOpen(info) && info.startedMs !== null ? systemClock.wallMs() - info.startedMs : 0
+  return { ...info, coordinator: info.coordinator.id, isHanging: openMs > Math.min(info.timeoutMs, hangingMs) }
+}

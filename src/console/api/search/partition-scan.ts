@@ -1,0 +1,147 @@
+/** Searches one partition step by step, forwards or backwards. */
+import type { FetchedBatches, DamagedBatch } from '../../../client/reader/fetched-messages.ts'
+import { sizeOf } from '../bytes.ts'
+import type { Filter } from './filter.ts'
+import { type Found, kept, searchBatches } from './matches.ts'
+
+/** What the scans of one search share. */
+export interface ScanContext {
+  readonly filter: Filter
+  readonly isBackwards: boolean
+  /** Returns batches from `offset` on, or undefined if the partition cannot be read. */
+  fetch(partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined>
+  onDamage(partition: number, batch: DamagedBatch): void
+  /** Counts the decompressed bytes that were searched. */
+  bytes: number
+}
+
+const [fetchBytesMin, fetchBytesMax] = [16 * 1024, 2 ** 20]
+/** One step ends after this many decompressed bytes, and keeps matches of at most this size, or a single one. */
+const stepBytes = 4 * 2 ** 20
+const growth = 4
+
+export class PartitionScan {
+  readonly partition: number
+  /** The matches that have not been taken yet, the next one last. */
+  #matches: Found[] = []
+  /** The offsets that have not been searched; the end is exclusive. */
+  #start: number
+  #end: number
+  /** The time of the batch that was searched last. */
+  #timestamp: number | undefined
+  /** Steps begin small, because a page needs little of each partition, and grow for a search that finds little. */
+  #fetchBytes = fetchBytesMin
+  #span = 16
+  hasFailed = false
+  readonly #context: ScanContext
+
+  constructor (context: ScanContext, partition: number, start: number, end: number) {
+    this.#context = context
+    this.partition = partition
+    // An empty range stays where the search begins, which is what a cursor records.
+    this.#start = context.isBackwards ? Math.min(start, end) : start
+    this.#end = context.isBackwards ? end : Math.max(start, end)
+  }
+
+  /** The boundary between the offsets that are dealt with and the rest, which includes the matches not yet taken. */
+  get position (): number {
+    const next = this.#matches.at(-1)?.offset
+    return this.#context.isBackwards ? (next === undefined ? this.#end : next + 1) : next ?? this.#start
+  }
+
+  get remaining (): number {
+    return this.#context.isBackwards ? this.position - this.#start : this.#end - this.position
+  }
+
+  get hasMatch (): boolean {
+    return this.#matches.length > 0
+  }
+
+  get heldBytes (): number {
+    return this.#matches.reduce((sum, match) => sum + sizeOf(match), 0)
+  }
+
+  /** The scan with the lowest rank goes next, which merges the partitions by time. */
+  get rank (): number {
+    const timestamp = this.#matches.at(-1)?.timestamp ?? this.#timestamp
+    return timestamp === undefined ? -Infinity : this.#context.isBackwards ? -timestamp : timestamp
+  }
+
+  take (): Found {
+    return this.#matches.pop()!
+  }
+
+  /** Searches some more offsets, and keeps at most `limit` matches. All earlier matches must have been taken. */
+  async step (limit: number): Promise<void> {
+    await (this.#context.isBackwards ? this.#stepBack(limit) : this.#stepOn(limit))
+    this.#fetchBytes = Math.min(fetchBytesMax, this.#fetchBytes * growth)
+  }
+
+  async #stepOn (limit: number): Promise<void> {
+    const matches: Found[] = []
+    let [heldBytes, searchedBytes] = [0, 0]
+    for await (const batch of this.#batches(this.#start, this.#end)) {
+      let next = batch.nextOffset
+      for (const message of batch.matches) {
+        if (matches.length === limit || heldBytes > stepBytes) {
+          next = message.offset
+          break
+        }
+        heldBytes += sizeOf(message)
+        matches.push(kept(this.partition, message))
+      }
+      this.#start = next
+      this.#timestamp = batch.timestamp
+      searchedBytes += batch.bytes
+      if (next < batch.nextOffset || matches.length === limit || searchedBytes > stepBytes) break
+    }
+    this.#context.bytes += searchedBytes
+    this.#matches = matches.reverse()
+  }
+
+  /** A log can only be read forwards, so this reads a window that ends where the previous one began. */
+  async #stepBack (limit: number): Promise<void> {
+    const from = Math.max(this.#start, this.#end - this.#span)
+    const matches: Found[] = []
+    let [offset, first, heldBytes, searchedBytes] = [from, 0, 0, 0]
+    let timestamp: number | undefined
+    while (offset < this.#end) {
+      for await (const batch of this.#batches(offset, this.#end)) {
+        for (const message of batch.matches) {
+          matches.push({ ...message, partition: this.partition })
+          heldBytes += sizeOf(message)
+          while (matches.length - first > limit || (heldBytes > stepBytes && matches.length - first > 1)) {
+            heldBytes -= sizeOf(matches[first]!)
+            delete matches[first++]
+          }
+        }
+        offset = batch.nextOffset
+        timestamp ??= batch.timestamp
+        searchedBytes += batch.bytes
+        this.#context.bytes += batch.bytes
+        // The messages are much larger than those that set the size of the window.
+        if (offset < this.#end && searchedBytes > 2 * stepBytes) {
+          this.#span = Math.ceil((this.#end - offset) / growth)
+          return
+        }
+      }
+      if (this.hasFailed) return
+      this.#fetchBytes = Math.min(fetchBytesMax, this.#fetchBytes * 2)
+    }
+    this.#matches = matches.slice(first).map(match => kept(this.partition, match))
+    if (first === 0 && searchedBytes < stepBytes / 2) this.#span *= searchedBytes < stepBytes / 8 ? growth : 2
+    this.#end = first > 0 ? this.#matches[0]!.offset : from
+    this.#timestamp = first > 0 ? this.#matches[0]!.timestamp : timestamp
+  }
+
+  /** Yields the batches of one fetch, at least one unless the scan has failed. */
+  async *#batches (offset: number, end: number): ReturnType<typeof searchBatches> {
+    const { partition } = this
+    const bytes = await this.#context.fetch(partition, offset, this.#fetchBytes)
+    if (bytes === undefined) this.hasFailed = true
+    else {
+      const fetched: FetchedBatches = { partition, offset, end, bytes }
+      yield* searchBatches(fetched, this.#context.filter, batch => this.#context.onDamage(partition, batch))
+    }
+  }
+}

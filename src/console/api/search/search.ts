@@ -1,0 +1,216 @@
+/** Searches the partitions of a topic within a budget, and merges their matches by time. */
+import { systemClock } from '../../../base/clock.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import type { Isolation } from '../../../client/cluster/isolation.ts'
+import { fetchPartition } from '../../../client/cluster/wire.ts'
+import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
+import { endOf, readBatches } from '../../../client/reader/topic-reader.ts'
+import type { Door } from '../../door.ts'
+import { sizeOf } from '../bytes.ts'
+import { invalid } from '../problem.ts'
+import type { SearchResult } from '../schemas/messages.ts'
+import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
+import { explainDenial } from '../survey/rights.ts'
+import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
+import { formatCursor, parseCursor, type Positions } from './cursor.ts'
+import { type FilterQuery, filterOf } from './filter.ts'
+import { damageText, type Found } from './matches.ts'
+import { pace } from './pace.ts'
+import { PartitionScan, type ScanContext } from './partition-scan.ts'
+
+export interface SearchQuery extends FilterQuery {
+  readonly partition?: readonly number[] | undefined
+  readonly from?: string | undefined
+  readonly since?: number | undefined
+  readonly until?: number | undefined
+  readonly order?: 'oldest' | 'newest'
+  readonly isolation: Isolation
+  /** Where to go on. It replaces `from`. */
+  readonly cursor?: string | Positions | undefined
+}
+
+export type Page = Omit<SearchResult, 'items'> & { readonly items: readonly Found[] }
+
+const budget = { ms: 5000, bytes: 256 * 2 ** 20, heldBytes: 16 * 2 ** 20, pageBytes: 4 * 2 ** 20 }
+
+export class Search {
+  readonly topic: TopicInfo
+  readonly #survey: Survey
+  readonly #isolation: Isolation
+  readonly #context: ScanContext
+  readonly #scans: PartitionScan[] = []
+  /** The positions that the query's cursor has for partitions that cannot be read now. */
+  readonly #unread = new Map<number, number>()
+  #hasUnread = false
+
+  /** Fixes the range of each partition. Messages that arrive later belong to a later search. */
+  static async open (door: Door, name: string, query: SearchQuery): Promise<Search> {
+    const topic = await topicOf(door, name).catch((error: unknown) => {
+      throw lookupFailure(error, name, 'Read', undefined)
+    })
+    if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
+    // An empty topic takes no fetch, and would hide that the caller may not read it.
+    await explainDenial(door, 'Read', 'topic', name)
+    const search = new Search(new Survey(door), topic, query)
+    await search.#findRanges(query)
+    return search
+  }
+
+  private constructor (survey: Survey, topic: TopicInfo, query: SearchQuery) {
+    this.topic = topic
+    this.#survey = survey
+    this.#isolation = query.isolation
+    this.#context = {
+      filter: filterOf(query),
+      isBackwards: query.order === 'newest',
+      fetch: async (partition, offset, maxBytes) => await this.#fetch(partition, offset, maxBytes),
+      onDamage: (partition, batch) => survey.note('CORRUPT_MESSAGE', damageText(partition, batch)),
+      bytes: 0
+    }
+  }
+
+  async #findRanges ({ partition: chosen, from, since, until, cursor }: SearchQuery): Promise<void> {
+    const { topic } = this
+    const { isBackwards } = this.#context
+    const positions = typeof cursor === 'string' ? parseCursor(topic, cursor) : cursor
+    const indexes = requirePartitions(topic, chosen)
+    const part = [{ ...topic, partitions: indexes.map(index => topic.partitions[index]!) }]
+    const at = async (timestamp: number | undefined) =>
+      timestamp === undefined ? undefined : await offsetsAt(this.#survey, part, timestamp, this.#isolation)
+    // The ends come first, so that a message that arrives meanwhile is not taken for one before `since`.
+    const ends = await at(logEnd)
+    const [starts, sinces, untils] = await Promise.all([at(logStart), at(since), at(until)])
+    for (const index of indexes) {
+      const found = [starts, ends, sinces, untils].map(offsets => offsets?.get(topic.name, index))
+      const position = positions?.get(index)
+      if (found.includes(null)) {
+        this.#hasUnread = true
+        if (position !== undefined) this.#unread.set(index, position)
+        continue
+      }
+      const [first, last] = found as [number, number]
+      const [start, end] = [found[2] ?? first, found[3] ?? last].map(offset =>
+        offset < 0 ? last : Math.min(offset, last)
+      )
+      const given = from === undefined
+        ? undefined
+        : { earliest: first, latest: last }[from] ?? Number(from) + +isBackwards
+      // A partition that the cursor lacks is new or was unreachable, and is searched as without a cursor.
+      const begin = position ?? given
+      this.#scans.push(
+        isBackwards
+          ? new PartitionScan(this.#context, index, start!, Math.min(end!, begin ?? end!))
+          : new PartitionScan(this.#context, index, Math.max(start!, begin ?? 0), end!)
+      )
+    }
+  }
+
+  /** Where each partition goes on. */
+  get positions (): Positions {
+    return new Map([...this.#unread, ...this.#scans.map(({ partition, position }) => [partition, position] as const)])
+  }
+
+  /** Returns the next matches. Each call has its own budget. */
+  async page (limit: number): Promise<Page> {
+    const [startedMs, before] = [systemClock.monotonicMs(), this.positions]
+    const items: Found[] = []
+    let pageBytes = 0
+    let heldBytes = this.#scans.reduce((sum, scan) => sum + scan.heldBytes, 0)
+    let spent: 'time' | 'bytes' | undefined
+    this.#context.bytes = 0
+    while (items.length < limit && pageBytes < budget.pageBytes) {
+      // Once the budget is spent, the matches in hand are returned, although an unsearched message may be earlier.
+      const scan = this.#next(spent !== undefined)
+      if (scan === undefined) break
+      if (scan.hasMatch) {
+        items.push(scan.take())
+        pageBytes += sizeOf(items.at(-1)!)
+        continue
+      }
+      await scan.step(limit - items.length)
+      this.#survey.door.signal.throwIfAborted()
+      heldBytes += scan.heldBytes
+      if (this.#context.bytes >= budget.bytes || heldBytes - pageBytes >= budget.heldBytes) spent = 'bytes'
+      else if (systemClock.monotonicMs() - startedMs >= budget.ms) spent = 'time'
+    }
+    const covered = this.#scans.map(({ partition, position }) => {
+      const began = before.get(partition)!
+      return { partition, start: Math.min(began, position), end: Math.max(began, position) }
+    }).filter(({ start, end }) => start < end)
+    const remaining = this.#scans.reduce((sum, scan) => sum + scan.remaining, 0)
+    return {
+      items,
+      cursor: formatCursor(this.topic, this.positions),
+      done: remaining === 0 && !this.#hasUnread,
+      stoppedBy: this.#next(false) === undefined ? 'end' : items.length === limit ? 'limit' : spent ?? 'bytes',
+      covered,
+      scanned: {
+        offsets: covered.reduce((sum, { start, end }) => sum + end - start, 0),
+        bytes: this.#context.bytes,
+        ms: Math.round(systemClock.monotonicMs() - startedMs)
+      },
+      remaining,
+      incomplete: this.#survey.gaps
+    }
+  }
+
+  #next (needsMatch: boolean): PartitionScan | undefined {
+    let best: PartitionScan | undefined
+    for (const scan of this.#scans) {
+      const isOpen = scan.hasMatch || (!needsMatch && !scan.hasFailed && scan.remaining > 0)
+      if (isOpen && (best === undefined || scan.rank < best.rank)) best = scan
+    }
+    return best
+  }
+
+  async #fetch (partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined> {
+    const { cluster, signal } = this.#survey.door
+    const { name, partitions } = this.topic
+    const { leader } = partitions[partition]!
+    const limits = { maxWaitMs: 0, maxBytes, partitionMaxBytes: maxBytes, isolation: this.#isolation }
+    let denial: unknown
+    const bytes = await this.#survey.attempt(`the messages in partition ${partition}`, async () => {
+      try {
+        const { errorCode, records } = await fetchPartition(
+          await cluster.to(leader),
+          name,
+          { partition, offset },
+          limits
+        )
+        checkTopic(name, errorCode, null, 'Read')
+        if (endOf(records, offset) > offset) return records
+        throw new BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, `the leader returned nothing from offset ${offset} on`)
+      } catch (error) {
+        if (isDenial(error)) denial = error
+        throw error
+      }
+    }, leader)
+    if (denial !== undefined) throw denial
+    await pace(bytes?.length ?? 0, signal)
+    return bytes
+  }
+}
+
+/** Returns a page. If the search reaches the end without a match, it waits up to `waitMs` for new messages. */
+export async function searchOrWait (
+  door: Door,
+  name: string,
+  query: SearchQuery,
+  { limit, wait: waitMs }: { readonly limit: number, readonly wait: number }
+): Promise<{ page: Page, positions: Positions }> {
+  const waiting = AbortSignal.any([door.signal, AbortSignal.timeout(waitMs)])
+  const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
+  for (let { cursor } = query;;) {
+    const search = await Search.open(door, name, { ...query, cursor })
+    const page = await search.page(limit)
+    const { positions } = search
+    if (!canWait || page.items.length > 0 || !page.done || waiting.aborted) return { page, positions }
+    const ends = Array.from(positions, ([partition, offset]) => ({ partition, offset, end: Infinity }))
+    const arrivals = readBatches(door.cluster, name, ends, waiting, query)
+    const { done } = await arrivals.next()
+    await arrivals.return(undefined)
+    if (done === true) return { page, positions }
+    cursor = positions
+  }
+}

@@ -1,0 +1,162 @@
+/** The responses that go on while the client reads them: tails and exports. */
+import { systemClock } from '../../../base/clock.ts'
+import { readBatches } from '../../../client/reader/topic-reader.ts'
+import { sleep } from '../../../client/timers.ts'
+import type { Door } from '../../door.ts'
+import { attachment, type Showing } from '../bytes.ts'
+import { problemOf, Refusal } from '../problem.ts'
+import type { Bytes } from '../schemas/common.ts'
+import type { Message } from '../schemas/messages.ts'
+import { formatCursor } from './cursor.ts'
+import { filterOf } from './filter.ts'
+import { damageText, searchBatches, showMessage } from './matches.ts'
+import { pace } from './pace.ts'
+import { type Page, Search, type SearchQuery } from './search.ts'
+
+/** Proxies close a response that stays silent for a minute or so. */
+const heartbeatMs = 15_000
+const growthMs = 5000
+const chunkLength = 64 * 1024
+
+/** The stream asks for the next text only when the client has read the previous one. */
+function streamOf (texts: AsyncGenerator<string, void>, heartbeat?: string): ReadableStream<Uint8Array> {
+  let next: Promise<IteratorResult<string, void>> | undefined
+  return new ReadableStream(
+    {
+      async pull (controller) {
+        const beaten = new AbortController()
+        next ??= texts.next()
+        const result = await Promise.race([
+          next,
+          sleep(heartbeat === undefined ? Infinity : heartbeatMs, beaten.signal)
+        ])
+          .finally(() => beaten.abort())
+        if (result !== undefined) next = undefined
+        if (result?.done === true) controller.close()
+        else controller.enqueue(Buffer.from(result?.value ?? heartbeat!))
+      },
+      cancel () {
+        texts.return().catch(() => {})
+      }
+    },
+    { highWaterMark: 0 }
+  )
+}
+
+type TailQuery = SearchQuery & Showing & { readonly rate?: number | undefined }
+
+export async function tail (door: Door, topic: string, query: TailQuery): Promise<Response> {
+  const from = query.from ?? (query.since === undefined ? 'latest' : undefined)
+  const search = await Search.open(door, topic, { ...query, from })
+  return new Response(streamOf(tailEvents(door, search, query), ': still open\n\n'), {
+    // The last header keeps nginx from collecting the events.
+    headers: { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
+  })
+}
+
+/** JSON has no line breaks, so no message can end an event or forge one. */
+const event = (name: string, data: object): string => `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`
+
+async function* tailEvents (
+  door: Door,
+  { topic, positions: first }: Search,
+  query: TailQuery
+): AsyncGenerator<string, void> {
+  const { cluster, signal } = door
+  const { rate = Infinity, isolation } = query
+  const filter = filterOf(query)
+  const positions = new Map(first)
+  const id = (): string => `id: ${formatCursor(topic, positions)}\n`
+  const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
+  let [secondEndMs, count] = [0, 0]
+
+  /** Ends when the rate is exceeded. */
+  async function* follow (): AsyncGenerator<string, void> {
+    const ranges = Array.from(positions, ([partition, offset]) => ({ partition, offset, end: Infinity }))
+    for await (const fetched of readBatches(cluster, topic.name, ranges, signal, options)) {
+      const { partition } = fetched
+      let text = ''
+      const batches = searchBatches(fetched, filter, batch => {
+        text += event('skipped', { offsets: batch.last - batch.first + 1, detail: damageText(partition, batch) })
+      })
+      for await (const { matches, nextOffset } of batches) {
+        if (systemClock.monotonicMs() >= secondEndMs) [secondEndMs, count] = [systemClock.monotonicMs() + 1000, 0]
+        for (const message of matches) {
+          if (++count > rate) return yield `${text}${id()}\n`
+          text += event('message', showMessage({ ...message, partition }, query))
+          positions.set(partition, message.offset + 1)
+          if (text.length < chunkLength) continue
+          yield `${text}${id()}\n`
+          text = ''
+        }
+        positions.set(partition, nextOffset)
+      }
+      if (text !== '') yield `${text}${id()}\n`
+      await pace(fetched.bytes.length, signal)
+    }
+  }
+
+  try {
+    yield id() + event('ready', { partitions: [...positions.keys()] })
+    for (yield* follow(); !signal.aborted; yield* follow()) {
+      await sleep(secondEndMs - systemClock.monotonicMs(), signal)
+      const latest = await Search.open(door, topic.name, { isolation, partition: query.partition, from: 'latest' })
+      let offsets = 0
+      for (const [partition, end] of latest.positions) {
+        offsets += Math.max(0, end - (positions.get(partition) ?? end))
+        positions.set(partition, end)
+      }
+      yield id() + event('skipped', { offsets, detail: `more than ${rate} messages matched within a second` })
+    }
+  } catch (error) {
+    if (!signal.aborted) yield event('problem', problemOf(error))
+  }
+}
+
+type ExportQuery = SearchQuery & Showing & { readonly format: 'ndjson' | 'csv', readonly limit?: number | undefined }
+
+export async function download (door: Door, topic: string, query: ExportQuery): Promise<Response> {
+  const { format, limit = Infinity } = query
+  const search = await Search.open(door, topic, query)
+  const nextPage = async (left: number): Promise<Page> => {
+    const page = await search.page(Math.min(left, 1000))
+    const [gap] = page.incomplete
+    if (gap !== undefined) throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}`)
+    return page
+  }
+  // A failure of the first page can still become the status of the response.
+  const firstPage = await nextPage(limit)
+  async function* lines (): AsyncGenerator<string, void> {
+    if (format === 'csv') yield csvHead
+    for (let [page, left] = [firstPage, limit];; page = await nextPage(left)) {
+      const messages = page.items.map(found => showMessage(found, query))
+      yield messages.map(format === 'csv' ? csvLine : message => `${JSON.stringify(message)}\n`).join('')
+      left -= messages.length
+      if (page.done || left === 0) return
+    }
+  }
+  const type = format === 'csv' ? 'text/csv; charset=utf-8' : 'application/x-ndjson'
+  return attachment(streamOf(lines()), type, `${topic}.${format}`)
+}
+
+/** Without the byte order mark, Excel does not read the file as UTF-8. */
+const csvHead = '\uFEFFpartition,offset,timestamp,key,keyEncoding,value,valueEncoding,headers\r\n'
+
+function csvLine ({ partition, offset, timestamp, key, value, headers }: Message): string {
+  const cells = (bytes: Bytes | null): string[] =>
+    bytes === null
+      ? ['', 'null']
+      : [
+        csvCell(bytes.base64 ?? bytes.text ?? JSON.stringify(bytes.json)),
+        bytes.base64 === undefined ? 'text' : 'base64'
+      ]
+  const time = new Date(timestamp).toJSON() ?? ''
+  return `${[partition, offset, time, ...cells(key), ...cells(value), csvCell(JSON.stringify(headers))].join()}\r\n`
+}
+
+/**
+ * Spreadsheets take a cell for a formula if it begins with one of these signs, also in their full-width forms or after
+ * white space. A leading apostrophe is doubled, so that a reader can undo the change.
+ */
+const needsApostrophe = /^(?:[\t\r\n']|[\s\p{Cc}]*[=+\-@＝＋－＠])/u
+const csvCell = (text: string): string => `"${needsApostrophe.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`

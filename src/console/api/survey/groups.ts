@@ -1,0 +1,70 @@
+/** Finds consumer groups and their committed offsets, without creating the topic that stores them. */
+import { errorName } from '../../../base/domain/error-code.ts'
+import { groupsTopic } from '../../../base/domain/internal-topics.ts'
+import type { GroupOffset } from '../../../client/admin/group-admin.ts'
+import { check } from '../../../client/errors/broker-error.ts'
+import { describeGroups } from '../../../protocol/apis/describe-groups.ts'
+import { listGroups } from '../../../protocol/apis/list-groups.ts'
+import { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
+import { chunksOf } from '../paging.ts'
+import type { Survey } from './survey.ts'
+
+export interface ListedGroup {
+  readonly name: string
+  readonly state: string
+  readonly coordinator: number
+}
+
+const groupsAtOnce = 500
+
+export async function allGroups (survey: Survey): Promise<ListedGroup[]> {
+  await survey.mayHave('groups', groupsTopic)
+  const groups = await survey.fromBrokers('the groups', async ({ id }) => {
+    const { errorCode, groups } = await survey.door.request(listGroups, 5, {}, id)
+    if (errorCode !== 0) survey.note(errorName(errorCode), `broker ${id} did not report all its groups`)
+    return groups.map(({ groupId, groupState }) => ({ name: groupId, state: groupState, coordinator: id }))
+  })
+  // Two brokers may both report a group whose coordinator is changing.
+  return [...new Map(groups.map(group => [group.name, group])).values()]
+}
+
+/** Asks each coordinator about its groups, and returns the results by the name of the group. */
+async function fromCoordinators<T> (
+  survey: Survey,
+  what: string,
+  groups: readonly ListedGroup[],
+  ask: (names: string[], coordinator: number) => Promise<Array<{ groupId: string, errorCode: number, result: T }>>
+): Promise<Map<string, T>> {
+  const results = new Map<string, T>()
+  await Promise.all(Array.from(Map.groupBy(groups, ({ coordinator }) => coordinator), async ([coordinator, own]) => {
+    for (const names of chunksOf(own.map(({ name }) => name), groupsAtOnce)) {
+      await survey.attempt(what, async () => {
+        const rows = await ask(names, coordinator)
+        for (const { groupId, errorCode, result } of rows) if (errorCode === 0) results.set(groupId, result)
+        for (const { errorCode } of rows) check(errorCode)
+      }, coordinator)
+    }
+  }))
+  return results
+}
+
+export const committedOffsets = async (
+  survey: Survey,
+  groups: readonly ListedGroup[]
+): Promise<Map<string, GroupOffset[]>> =>
+  await fromCoordinators(survey, 'the committed offsets', groups, async (names, coordinator) => {
+    const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
+    return (await survey.door.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
+      ...row,
+      result: topics.flatMap(({ name, partitions }) =>
+        partitions.filter(({ committedOffset }) => committedOffset >= 0)
+          .map(({ index, committedOffset }) => ({ topic: name, partition: index, offset: committedOffset }))
+      )
+    }))
+  })
+
+export const memberCounts = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, number>> =>
+  await fromCoordinators(survey, 'the members', groups, async (names, coordinator) => {
+    const { groups } = await survey.door.request(describeGroups, 5, { groups: names }, coordinator)
+    return groups.map(({ groupId, errorCode, members }) => ({ groupId, errorCode, result: members.length }))
+  })

@@ -1,0 +1,54 @@
+/** Explains in words what went wrong with a job or a tube. Brokers count what happens to a job, but store no errors. */
+import { spanAsText } from '../../../base/text/span.ts'
+import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import type { Finding } from '../schemas/common.ts'
+
+const times = (count: number): string => count === 1 ? 'once' : `${count} times`
+const noErrorText = "The broker does not store a worker's error; look for this job's id in the worker's log."
+
+export function jobFindings ({ state, attempts, crashes, timeouts, ttrMs, remainingMs }: SeenJob): Finding[] {
+  const findings: Finding[] = []
+  const add = (code: string, detail: string): number => findings.push({ code, detail })
+  // Unlike the counters of releases and burials, these two survive a change of the leader.
+  const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
+  if (state === 'buried') {
+    const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`
+    add('buried', `The job was buried ${cause}, and will not run until it is kicked.`)
+  }
+  if (crashes > 0) {
+    const expired = `its time to run of ${spanAsText(ttrMs)} expired`
+    const cause = timeouts >= crashes ? expired : `the worker's connection was lost, or ${expired}`
+    add(
+      'crashed',
+      `A worker did not finish the job ${times(crashes)}: ${cause}. The worker died or hung, or the job ` +
+        'needs a longer time to run.'
+    )
+  }
+  if (failures > 0) {
+    const next = state === 'delayed' ? ` It runs again in ${spanAsText(remainingMs)}.` : ''
+    add(
+      'failed',
+      `A worker released or buried the job ${times(failures)}, as it does when its handler fails.${next} ` +
+        noErrorText
+    )
+  }
+  return findings
+}
+
+/** A worker that is between two jobs holds none and waits for none, so a short wait proves nothing. */
+const waitingMs = 5000
+
+export function tubeFindings ({ ready, reserved, buried, waiting, oldestReadyMs, pauseLeftMs }: TubeCounts): Finding[] {
+  const findings: Finding[] = []
+  const add = (code: string, detail: string): number => findings.push({ code, detail })
+  if (pauseLeftMs > 0) add('paused', `The tube hands out no jobs for another ${spanAsText(pauseLeftMs)}.`)
+  else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
+    const waited = `A job has been ready for ${spanAsText(oldestReadyMs)}`
+    if (reserved === 0) add('no-workers', `${waited}, and no worker asks for one. Start a worker for this tube.`)
+    else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
+  }
+  if (buried > 0) {
+    add('buried', `${buried === 1 ? 'A job is' : `${buried} jobs are`} buried, and will not run until kicked.`)
+  }
+  return findings
+}

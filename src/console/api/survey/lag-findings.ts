@@ -1,0 +1,119 @@
+/** Explains in words why a group lags. */
+import { spanAsText } from '../../../base/text/span.ts'
+import type { TransactionInfo } from '../../../client/admin/transaction-admin.ts'
+import { shown } from '../../../client/errors/error.ts'
+import type { Finding } from '../schemas/common.ts'
+import type { GroupDetails } from '../schemas/groups.ts'
+
+type Group = Omit<GroupDetails, 'findings' | 'incomplete'>
+type Partition = Group['partitions'][number]
+
+/** Consumers commit every 5 s by default, so a younger message may well have been processed. */
+const behindSeconds = 15
+
+export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean => (lagSeconds ?? 0) >= behindSeconds
+
+/** Whether the group has read all that an open transaction lets it. */
+export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck'>): boolean =>
+  stableEnd !== null && end !== null && stableEnd < end && stableEnd <= (committed ?? start ?? 0)
+
+function named (partitions: readonly Partition[], more = (_partition: Partition) => ''): string {
+  const first = partitions.slice(0, 3).map(one => `${one.topic}/${one.partition}${more(one)}`).join(', ')
+  return partitions.length > 3 ? `${first} and ${partitions.length - 3} more partitions` : first
+}
+
+/** @param open  the open transactions that the caller may see */
+export function lagFindings (group: Group, open: readonly TransactionInfo[], nowMs: number): Finding[] {
+  const { state, members, partitions, inRate, outRate } = group
+  const findings: Finding[] = []
+  const add = (code: string, detail: string): number => findings.push({ code, detail })
+  const about = (
+    code: string,
+    isAffected: (one: Partition) => boolean,
+    explain: (some: Partition[]) => string
+  ): void => {
+    const some = partitions.filter(isAffected)
+    if (some.length > 0) add(code, explain(some))
+  }
+  const lagging = partitions.filter(({ lag }) => (lag ?? 0) > 0)
+
+  about(
+    'no-leader',
+    ({ leader }) => leader === null,
+    some => `There is no leader for ${named(some)}, so nothing can be read there. Start the brokers that are down.`
+  )
+  about('open-transaction', isHeld, some => {
+    const holders = open.filter(({ topics }) =>
+      topics.some(({ topic, partitions }) =>
+        some.some(one => one.topic === topic && partitions.includes(one.partition))
+      )
+    ).slice(0, 3).map(({ id, startedMs }) =>
+      `${shown(id)}, open for ${spanAsText(Math.max(0, nowMs - (startedMs ?? nowMs)))}`
+    )
+    return `An open transaction${holders.length === 0 ? '' : ` (${holders.join('; ')})`} holds back read-committed ` +
+      `consumers in ${named(some, ({ stableEnd }) => ` at offset ${stableEnd}`)}. They go on when it ends; abort it ` +
+      'if its producer is gone.'
+  })
+  if (state === 'Empty') {
+    if (lagging.length > 0) {
+      add('no-members', 'The group has no members, so nothing reads its messages. Start a consumer.')
+    }
+  } else if (state !== 'Stable') {
+    add(
+      'rebalancing',
+      'The members are dividing the partitions anew, and read little meanwhile. If this lasts or ' +
+        'repeats, a member keeps restarting, or takes longer for its messages than its poll interval allows.'
+    )
+  } else {
+    about(
+      'unassigned',
+      ({ member, lag }) => member === null && (lag ?? 0) > 0,
+      some =>
+        `No member reads ${named(some)}. Subscribe to the topic again, or delete its offsets if it is no longer needed.`
+    )
+    about('stuck', ({ isStuck }) => isStuck, some => {
+      const { clientId, host } = members.find(({ id }) => id === some[0]!.member)!
+      return `The group keeps up elsewhere, but not in ${
+        named(some, ({ committed }) => ` (at offset ${committed})`)
+      }, ` +
+        `which ${shown(clientId)} on ${host} reads. Its handler may hang or keep failing on the message at that ` +
+        'offset, or one key may bring most of the messages.'
+    })
+    about(
+      'never-committed',
+      ({ member, committed, lag }) => member !== null && committed === null && lag === null,
+      some =>
+        `The group has committed no offset in ${named(some)}. Its consumer has just begun, has not finished a ` +
+        'message yet, or reads only new messages.'
+    )
+    const behind = lagging.filter(one => one.member !== null && isBehind(one) && !isHeld(one) && !one.isStuck)
+    if (behind.length > 0) add(...speedFinding(inRate ?? 0, outRate, group))
+  }
+  about(
+    'messages-lost',
+    ({ committed, start }) => committed !== null && start !== null && committed < start,
+    some =>
+      `Messages in ${named(some)} were deleted before the group read them. Its consumers' reset policy decides ` +
+      'where they go on. A longer retention prevents this.'
+  )
+  return findings
+}
+
+function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {
+  const perSecond = (rate: number): string => `${Number(rate.toPrecision(3))} messages a second`
+  const remedy = group.members.length < group.partitions.length
+    ? `Add members, up to ${group.partitions.length}, or make the handler faster.`
+    : 'Each partition has its own member already, so make the handler faster, or add partitions.'
+  if (outRate === null) return ['behind', `The members are connected, but have not caught up. ${remedy}`]
+  if (outRate === 0) {
+    return [
+      'not-committing',
+      'The members are connected, but have committed nothing lately. Their handler may hang ' +
+      'or keep failing on the message at the committed offset, or they are paused.'
+    ]
+  }
+  const rates = `The group processes ${perSecond(outRate)}, and ${perSecond(inRate)} arrive.`
+  return outRate > inRate
+    ? ['catching-up', `${rates} It will have caught up in about ${spanAsText(group.lag! / (outRate - inRate) * 1000)}.`]
+    : ['too-slow', `${rates} ${remedy}`]
+}

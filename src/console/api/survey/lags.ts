@@ -1,0 +1,74 @@
+/** Computes the lag of many groups at once, in messages and in seconds. */
+import { systemClock } from '../../../base/clock.ts'
+import { ageOfNext, type PartitionLag, type Position } from '../../../client/admin/group-lag.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { chunksOf } from '../paging.ts'
+import { logEnd, logStart, offsetsAt, type PartitionValues } from './partitions.ts'
+import { largest, type Survey, total } from './survey.ts'
+
+export interface Logs {
+  readonly topics: ReadonlyMap<string, TopicInfo>
+  readonly starts: PartitionValues
+  readonly ends: PartitionValues
+}
+
+/** Read these after the committed offsets, which could otherwise lie beyond the ends. */
+export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Promise<Logs> {
+  const [starts, ends] = await Promise.all([offsetsAt(survey, topics, logStart), offsetsAt(survey, topics, logEnd)])
+  return { topics: new Map(topics.map(topic => [topic.name, topic])), starts, ends }
+}
+
+export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & { readonly group: string }
+
+/** The age of a message takes a fetch, which returns a whole batch. These limits keep that cheap for the brokers. */
+export const ageLimits = { list: { reads: 40, ms: 300 }, details: { reads: 200, ms: 1500 } } as const
+const readsAtOnce = 10
+
+/** Positions in topics that `logs` lacks are left out. */
+export async function lagsOf (
+  survey: Survey,
+  { topics, starts, ends }: Logs,
+  positions: ReadonlyArray<Position & { readonly group: string }>,
+  limits: { readonly reads: number, readonly ms: number }
+): Promise<Lag[]> {
+  const lags = positions.filter(({ topic, partition }) => topics.get(topic)?.partitions[partition] !== undefined)
+    .map(({ group, topic, partition, committed }): Lag => {
+      const [start, end] = [starts.get(topic, partition), ends.get(topic, partition)]
+      // Without a committed offset the consumer's settings decide where it starts.
+      const isKnown = start !== null && end !== null && (committed !== null || start === end)
+      const lag = isKnown ? Math.max(0, end - Math.max(committed ?? 0, start)) : null
+      return { group, topic, partition, committed, start, end, lag, lagSeconds: lag === 0 ? 0 : null }
+    })
+  const deadlineMs = systemClock.monotonicMs() + limits.ms
+  for (const chunk of chunksOf(worstFirst(lags).slice(0, limits.reads), readsAtOnce)) {
+    await Promise.all(chunk.map(async lag => await measureAge(survey, topics.get(lag.topic)!, lag)))
+    if (systemClock.monotonicMs() > deadlineMs) break
+  }
+  return lags
+}
+
+/** Orders the lagging partitions so that the worst one of each group and topic comes before any second worst. */
+function worstFirst (lags: readonly Lag[]): Lag[] {
+  const ranks = new Map<string, number>()
+  return lags.filter(({ lag }) => lag !== null && lag > 0).sort((a, b) => b.lag! - a.lag!).map(lag => {
+    const key = `${lag.topic}/${lag.group}`
+    ranks.set(key, (ranks.get(key) ?? 0) + 1)
+    return { lag, rank: ranks.get(key)! }
+  }).sort((a, b) => a.rank - b.rank).map(({ lag }) => lag)
+}
+
+async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<void> {
+  const { partition, end } = lag
+  const found = await survey.attempt('the ages of messages', async () => ({
+    age: await ageOfNext(survey.door.cluster, topic, partition, end! - lag.lag!, end!, systemClock.wallMs())
+  }), topic.partitions[partition]!.leader)
+  if (found === undefined) return
+  // Markers and messages that are not due take up offsets, but leave nothing to read.
+  if (found.age === undefined) lag.lag = 0
+  lag.lagSeconds = found.age === undefined ? 0 : found.age
+}
+
+export function lagTotals (lags: readonly Lag[]): { lag: number | null, lagSeconds: number | null } {
+  const lag = total(lags.map(({ lag }) => lag))
+  return { lag, lagSeconds: lag === 0 ? 0 : largest(lags.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)) }
+}

@@ -1,0 +1,91 @@
+/** Reads the offsets and sizes of many partitions with few requests. */
+import { errorName } from '../../../base/domain/error-code.ts'
+import { byTopic } from '../../../client/cluster/by-topic.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { type Isolation, isolationLevels } from '../../../client/cluster/isolation.ts'
+import { check } from '../../../client/errors/broker-error.ts'
+import { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
+import { listOffsets } from '../../../protocol/apis/list-offsets.ts'
+import { chunksOf } from '../paging.ts'
+import type { Survey } from './survey.ts'
+
+/** A number for each partition, as far as it is known. */
+export class PartitionValues {
+  readonly #topics = new Map<string, number[]>()
+
+  get (topic: string, partition: number): number | null {
+    return this.#topics.get(topic)?.[partition] ?? null
+  }
+
+  set (topic: string, partition: number, value: number): void {
+    if (!this.#topics.has(topic)) this.#topics.set(topic, [])
+    this.#topics.get(topic)![partition] = value
+  }
+}
+
+/** The special timestamps of ListOffsets. */
+export const [logStart, logEnd] = [-2, -1]
+
+/** The limit lets a broker's threads serve their clients between two requests. */
+const partitionsAtOnce = 1000
+
+/** Calls `ask` for each leader and each thousand of the partitions that it leads. */
+export async function askLeaders (
+  survey: Survey,
+  what: string,
+  topics: readonly TopicInfo[],
+  ask: (topics: Array<{ name: string, partitions: number[] }>, leader: number) => Promise<void>
+): Promise<void> {
+  const all = topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ index, leader }) => ({ topic: name, index, leader }))
+  )
+  await Promise.all(Array.from(Map.groupBy(all, ({ leader }) => leader), async ([leader, led]) => {
+    if (leader < 0) {
+      const others = led.length === 1 ? ' has' : ` and ${led.length - 1} more partitions have`
+      return survey.note(
+        'LEADER_NOT_AVAILABLE',
+        `${led[0]!.topic}/${led[0]!.index}${others} no leader; a broker may be down`
+      )
+    }
+    for (const chunk of chunksOf(led, partitionsAtOnce)) {
+      await survey.attempt(what, async () => await ask(byTopic(chunk, ({ index }) => index), leader), leader)
+    }
+  }))
+}
+
+/** @param timestamp  a time, {@link logStart} or {@link logEnd}; a time after the last message gives -1 */
+export async function offsetsAt (
+  survey: Survey,
+  topics: readonly TopicInfo[],
+  timestamp: number,
+  isolation: Isolation = 'read-uncommitted'
+): Promise<PartitionValues> {
+  const offsets = new PartitionValues()
+  // Brokers withhold the offsets of internal topics.
+  await askLeaders(survey, 'the offsets', topics.filter(({ internal }) => !internal), async (led, leader) => {
+    const response = await survey.door.request(listOffsets, 6, {
+      isolationLevel: isolationLevels[isolation],
+      topics: led.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, timestamp })) }))
+    }, leader)
+    for (const { name, partitions } of response.topics) {
+      for (const { index, errorCode, offset } of partitions) {
+        if (errorCode === 0) offsets.set(name, index, offset)
+        else survey.note(errorName(errorCode), `broker ${leader} did not report all offsets of topic ${name}`)
+      }
+    }
+  })
+  return offsets
+}
+
+/** Returns the size of each partition on its leader. */
+export async function sizesOf (survey: Survey, topics: readonly TopicInfo[]): Promise<PartitionValues> {
+  const sizes = new PartitionValues()
+  await askLeaders(survey, 'the sizes', topics, async (led, leader) => {
+    const { errorCode, results } = await survey.door.request(describeLogDirs, 4, { topics: led }, leader)
+    check(errorCode)
+    for (const { name, partitions } of results.flatMap(({ topics }) => topics)) {
+      for (const { index, partitionSize } of partitions) sizes.set(name, index, partitionSize)
+    }
+  })
+  return sizes
+}

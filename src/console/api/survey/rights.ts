@@ -1,0 +1,31 @@
+/** Asks the brokers about the caller's rights, where a response alone does not tell a denial from an absence. */
+import { Operation, ResourceType, tubeResource } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { brokerError } from '../../../client/errors/broker-error.ts'
+import { explainAccess } from '../../../protocol/apis/explain-access.ts'
+import type { Door } from '../../door.ts'
+
+const kinds = {
+  topic: [ResourceType.Topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
+  tube: [ResourceType.Topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
+  group: [ResourceType.Group, ErrorCode.GROUP_AUTHORIZATION_FAILED],
+  transactionalId: [ResourceType.TransactionalId, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]
+} as const
+
+/** This only chooses the error. The brokers enforce rights with each request. @throws BrokerError  the denial */
+export async function explainDenial (
+  door: Door,
+  operation: keyof typeof Operation,
+  kind: keyof typeof kinds,
+  name: string
+): Promise<void> {
+  const [resourceType, denial] = kinds[kind]
+  const { isEnforced, isAllowed } = await door.request(explainAccess, 0, {
+    principal: null,
+    host: null,
+    resourceType,
+    resourceName: kind === 'tube' ? tubeResource(name) : name,
+    operation: Operation[operation]
+  })
+  if (isEnforced && !isAllowed) throw brokerError(denial, null, { [kind]: [operation, name] })
+}

@@ -1,0 +1,53 @@
+/** Reads the settings of topics. */
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { checkTopic } from '../../../client/errors/broker-error.ts'
+import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
+import { chunksOf } from '../paging.ts'
+import type { Setting } from '../schemas/common.ts'
+import type { TopicSummary } from '../schemas/topics.ts'
+import type { Survey } from './survey.ts'
+
+const topicResource = 2
+const sources = { topic: 1, default: 5 }
+
+/** A topic whose settings the caller may not read counts as plain. */
+export async function kindsOf (
+  survey: Survey,
+  topics: readonly TopicInfo[]
+): Promise<Map<string, TopicSummary['kind']>> {
+  const kinds = new Map<string, TopicSummary['kind']>(topics.map(t => [t.name, t.internal ? 'internal' : 'plain']))
+  const configurationKeys = ['ringmq.retry.of', 'ringmq.delay', 'cleanup.policy']
+  for (const chunk of chunksOf(topics.filter(({ internal }) => !internal), 1000)) {
+    const resources = chunk.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }))
+    const ask = async () => await survey.door.request(describeConfigs, 4, { resources })
+    for (const { resourceName, configs } of (await survey.attempt('the settings', ask))?.results ?? []) {
+      const [retryOf, delay, policy] = configurationKeys.map(key =>
+        configs.find(({ name }) => name === key)?.value ?? ''
+      )
+      if (retryOf !== '') kinds.set(resourceName, delay === 'true' ? 'retries' : 'dead-letters')
+      else if (policy!.includes('compact')) kinds.set(resourceName, 'compacted')
+    }
+  }
+  return kinds
+}
+
+export async function settingsOf (survey: Survey, topic: string): Promise<Setting[]> {
+  const configs = await survey.attempt('the settings', async () => {
+    const { results: [result] } = await survey.door.request(describeConfigs, 4, {
+      resources: [{ resourceType: topicResource, resourceName: topic, configurationKeys: null }],
+      includeSynonyms: true,
+      includeDocumentation: true
+    })
+    checkTopic(topic, result!.errorCode, result!.errorMessage, 'DescribeConfigs')
+    return result!.configs
+  }) ?? []
+  return configs.map(({ name, value, configSource, synonyms, documentation }) => ({
+    name,
+    value,
+    source: configSource === sources.topic ? 'topic' : configSource === sources.default ? 'default' : 'broker',
+    default: configSource === sources.topic
+      ? synonyms.find(({ source }) => source !== sources.topic)?.value ?? null
+      : value,
+    description: documentation ?? ''
+  }))
+}

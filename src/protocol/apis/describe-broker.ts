@@ -1,0 +1,35 @@
+/** Describes the broker that receives the request: its program, its threads, its disk and its own settings. */
+import { defineApi } from '../api.ts'
+import { array, bool, int16, int32, int64, string } from '../schema.ts'
+
+export const describeBroker = defineApi({
+  key: 10058,
+  name: 'describeBroker',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** The settings need DescribeConfigs on the cluster, and the rest Describe. */
+    withSettings: bool().or(false)
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    version: string().or(''),
+    startedMs: int64().or(-1),
+    threads: array({ connections: int32() }).or([]),
+    dataDir: string().or(''),
+    /** The size of the disk that holds `dataDir`, or -1 if it is unknown. */
+    totalBytes: int64().or(-1),
+    freeBytes: int64().or(-1),
+    /** The settings by their keys in the configuration file, with secrets masked. */
+    settings: array({
+      name: string(),
+      value: string(),
+      /** The flag, variable or file that gave the value, or `default`. */
+      source: string(),
+      fallback: string(),
+      description: string()
+    }).or([])
+  }
+})

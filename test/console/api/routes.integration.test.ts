@@ -1,0 +1,276 @@
+/** The routes of /api/v1, through one broker without security. */
+import t from 'tap'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
+import { RingMQ } from '../../../src/client/index.ts'
+import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
+import { open } from '../door-kit.ts'
+import { apiOf, okOf } from './kit.ts'
+
+const dataDir = await temporaryFolder(t)
+const broker = await openBroker(t, { dataDir, threads: 1, httpConsole: 'auto', monitorIntervalMs: 200 })
+const api = apiOf(broker.address)
+const ok = okOf(api)
+const client = new RingMQ({ brokers: broker.address })
+const cluster = new Cluster(clusterAt({ brokers: broker.address }))
+t.teardown(async () => {
+  cluster.close()
+  await client.close()
+})
+const values = ({ items }: any): string[] => items.map(({ value }: any) => value.text)
+const codes = ({ findings }: any): string[] => findings.map(({ code }: any) => code)
+const nasty = '<img src=x>\u0000\n/../%ü'
+
+t.test('GET creates nothing', async t => {
+  for (const path of ['topics', 'groups', 'tubes', 'tubes/a/jobs', 'transactions', 'delayed', 'half', 'dead-letters']) {
+    t.match(await ok(`GET /${path}`), { items: { length: 0 }, incomplete: { length: 0 } }, path)
+  }
+  const absent = [
+    'topics/a',
+    'topics/a/messages',
+    'topics/a/delayed',
+    'groups/a',
+    'tubes/a',
+    'jobs/1',
+    'transactions/a'
+  ]
+  for (const path of absent) t.equal((await api(`GET /${path}`)).status, 404, path)
+  t.same(await cluster.topics(null), [])
+})
+
+t.test('curl gets what it means, or the reason', async t => {
+  const form = { headers: { 'content-type': 'application/x-www-form-urlencoded' } }
+  t.same(await ok('POST /topics/curl/messages?key=k&header=a:b:c', 'hello', form), {
+    partition: 0,
+    offset: 0,
+    id: null
+  })
+  await ok('POST /topics/curl/messages/batch', '\uFEFF{"messages":[{"value":{"json":{"id":9007199254740993}}}]}', {
+    headers: { 'content-type': 'application/json; charset=UTF-8' }
+  })
+  await ok('POST /topics/curl/messages/batch', { messages: [{ key: nasty, value: { base64: '//4A' } }] })
+  t.match((await ok('GET /topics/curl/messages')).items, [
+    { key: { text: 'k' }, value: { text: 'hello' }, headers: [{ name: 'a', value: { text: 'b:c' } }] },
+    { value: { text: '{"id":9007199254740993}' } },
+    { key: { text: nasty }, value: { base64: '//4A', size: 3 } }
+  ])
+  t.match(
+    (await api('GET /topics/curl/messages?as=json&json=id=9007199254740993')).text,
+    '"json":{"id":9007199254740993}'
+  )
+  t.same((await ok('GET /topics/curl/messages?json=id=9007199254740992')).items, [])
+  t.match(await api('GET /topics/curl/partitions/0/messages/0/value'), {
+    text: 'hello',
+    headers: { 'content-disposition': /^attachment/, 'x-content-type-options': 'nosniff' }
+  })
+  t.match((await api('GET /topics/curl/messages?limt=1')).json, { status: 400, detail: /did you mean limit/ })
+  t.match((await api('POST /topics/curl/messages?delay=30', 'x')).json, { status: 400, detail: /30m/ })
+  t.match((await api('POST /topics/curl/messages?key=%FF', 'x')).json, { status: 400, detail: /base64/ })
+  t.match((await api('POST /topics', { name: 'curl' })).json, { status: 409, code: 'TOPIC_ALREADY_EXISTS' })
+  t.match(await api('PUT /topics'), { status: 405, headers: { allow: 'GET, POST' } })
+  t.ok((await ok('GET /openapi.json')).paths['/topics/{topic}/messages'].post)
+})
+
+t.test('a search covers each offset once, in either order', async t => {
+  await ok('POST /topics', { name: 'many', partitions: 3, settings: { 'retention.ms': '7d' } })
+  const all = Array.from(
+    { length: 3000 },
+    (_, n) => JSON.stringify({ n, tags: [`t${n % 7}`], pad: 'x'.repeat(n % 300) })
+  )
+  const timestamp = Date.now() - 60_000
+  for (let at = 0; at < all.length; at += 250) {
+    await client.producer({ compression: at % 500 === 0 ? 'gzip' : 'none' }).sendBatch(
+      all.slice(at, at + 250).map((value, i) => ({
+        topic: 'many',
+        key: `k${at + i}`,
+        value,
+        headers: { odd: String(i % 2) },
+        timestamp: timestamp + at + i
+      }))
+    )
+  }
+  for (const order of ['oldest', 'newest']) {
+    for (const [filter, wanted] of [['', all], ['&json=tags[*]=t3', all.filter((_, n) => n % 7 === 3)]] as const) {
+      const found: string[] = []
+      let offsets = 0
+      for (let page: any; page?.done !== true;) {
+        page = await ok(
+          `GET /topics/many/messages?limit=333&order=${order}${filter}${page ? `&cursor=${page.cursor}` : ''}`
+        )
+        found.push(...values(page))
+        offsets += page.scanned.offsets
+      }
+      t.ok(found.join() === (order === 'oldest' ? wanted : wanted.toReversed()).join(), order + filter)
+      t.equal(offsets, all.length)
+    }
+  }
+  for (const filter of ['key=k2345', 'contains=:2345,', 'json=n>2344&json=n<=2345&header=odd:1']) {
+    t.same(values(await ok(`GET /topics/many/messages?${encodeURI(filter)}`)), [all[2345]], filter)
+  }
+  t.same(
+    values(await ok(`GET /topics/many/messages?since=${timestamp + 10}&until=${timestamp + 12}`)),
+    all.slice(10, 12)
+  )
+  t.equal((await api('GET /topics/many/messages/export')).text.split('\n').length, all.length + 1)
+  const topic = await ok('GET /topics/many')
+  t.match(topic, { messages: 3000, bytes: Number, partitions: { length: 3 } })
+  t.match(topic.settings.find(({ name }: any) => name === 'retention.ms'), { value: '604800000', source: 'topic' })
+  const first = await ok('GET /topics?limit=1')
+  t.match(await ok(`GET /topics?cursor=${first.cursor}`), { items: [{ name: 'many' }], cursor: null, total: 2 })
+})
+
+t.test('tails and long polls get new messages, and CSV cells are no formulas', async t => {
+  await ok('POST /topics', { name: 'live', partitions: 1 })
+  const stream = await open(broker.address, '/api/v1/topics/live/messages/tail?contains=1%2B')
+  let events = ''
+  stream.on('data', chunk => {
+    events += chunk
+  }).on('error', () => {})
+  const poll = ok('GET /topics/live/messages?wait=60s&key=b')
+  await ok('POST /topics/live/messages/batch', { messages: [{ value: 'other' }, { key: 'b', value: '=1+"1"' }] })
+  t.same(values(await poll), ['=1+"1"'])
+  await until(() => events.includes('event: message'))
+  stream.destroy()
+  t.notMatch(events, 'other')
+  t.match((await api('GET /topics/live/messages/export?format=csv')).text, ',"b",text,"\'=1+""1""",text,')
+})
+
+t.test('a group reads, commits and resets, whatever its name', async t => {
+  for (const name of ['..', '~.', nasty]) {
+    const path = `/groups/${segmentOf(name)}`
+    const read = await ok(`POST ${path}/read`, { topic: 'many', limit: 1000 })
+    await ok(`PUT ${path}/offsets`, { offsets: read.offsets })
+    t.match(await ok(`POST ${path}/read`, { topic: 'many', limit: 1 }), { items: [{ key: { text: 'k1000' } }] })
+    t.has(await ok(`GET ${path}`), { name, lag: 2000 })
+  }
+  const group = await ok('GET /groups/~..')
+  t.ok(group.lagSeconds > 50)
+  t.same(codes(group), ['no-members'])
+  t.match((await ok('GET /topics?search=MANY')).items, [{ lag: 2000, lagSeconds: Number, groups: { length: 3 } }])
+  t.match(await ok('POST /groups/~../reset', { to: 'latest', dryRun: true }), {
+    executed: false,
+    changes: { length: 3 }
+  })
+  t.equal((await ok('GET /groups/~..')).lag, 2000)
+  await ok('POST /groups/~../reset', { to: { ago: '1h' } })
+  t.equal((await ok('GET /groups?search=..')).items[0].lag, 3000)
+  await ok('DELETE /groups/~..')
+  t.equal((await api('GET /groups/~..')).status, 404)
+})
+
+t.test('a group names its stuck partition, and the transaction that blocks it', async t => {
+  await ok('POST /topics', { name: 'held', partitions: 2 })
+  const old = Date.now() - 600_000
+  await ok('PUT /groups/slow/offsets', { offsets: [0, 1].map(partition => ({ topic: 'held', partition, offset: 0 })) })
+  await ok('POST /topics/held/messages?partition=0', 'good')
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
+  const consumer = client.consumer({ group: 'slow', topics: ['held'] })
+  const running = consumer.run(async messages => {
+    if (messages.some(({ value }) => String(value) === 'poison')) await released
+  })
+  await until(async () => (await ok('GET /groups/slow')).partitions[0].committed === 1)
+  await ok(`POST /topics/held/messages?partition=1&timestamp=${old}`, 'poison')
+  t.match((await ok('GET /groups/slow')).findings, [{ code: 'stuck', detail: /held\/1 \(at offset 0\)/ }])
+  t.match((await api('POST /groups/slow/reset', { to: 'latest' })).json, { status: 409, detail: /stop its consumers/ })
+  const transaction = client.producer({ transactionalId: 'a/b' }).transaction(async tx => {
+    await tx.send({ topic: 'held', partition: 0, value: 'open' })
+    await released
+  }).catch(() => 'aborted')
+  await until(async () => (await ok('GET /groups/slow')).findings[0].code === 'open-transaction')
+  t.match((await ok('GET /groups/slow')).findings[0].detail, '"a/b", open for')
+  t.match(await ok('GET /transactions/a%2Fb'), { state: 'Ongoing', held: [{ topic: 'held', firstOffset: 1 }] })
+  t.match(await ok('POST /transactions/a%2Fb/abort'), { state: /Abort/ })
+  release()
+  t.equal(await transaction, 'aborted')
+  await consumer.close()
+  await running
+})
+
+t.test('delayed messages are listed in pages, rescheduled and cancelled', async t => {
+  await ok('POST /topics', { name: 'later', partitions: 3 })
+  const at = Date.now() + 3_600_000
+  const messages = Array.from({ length: 20 }, (_, n) => ({ value: 'x', at: at + n % 2, partition: n % 3 }))
+  const ids = (await ok('POST /topics/later/messages/batch', { messages })).results.map(({ id }: any) => id)
+  const listed: string[] = []
+  for (let page: any; page?.cursor !== null;) {
+    page = await ok(`GET /topics/later/delayed?limit=3${page ? `&cursor=${page.cursor}` : ''}`)
+    listed.push(...page.items.map(({ id }: any) => id))
+  }
+  t.same(listed.toSorted(), ids.toSorted())
+  t.match((await ok('GET /delayed')).items, [{ topic: 'later', pending: 20, nextDueMs: at }])
+  await ok('POST /topics/later/messages?delay=30m&ownId=a%2Fb', 'own')
+  t.match(await ok('DELETE /topics/later/delayed/own:a%2Fb'), { state: 'cancelled' })
+  await ok(`PATCH /topics/later/delayed/${ids[0]}`, { delay: 0 })
+  await until(async () => (await ok(`GET /topics/later/delayed/${ids[0]}`)).state === 'delivered')
+  t.match((await ok(`GET /topics/later/delayed/${ids[0]}`)).history.at(-1), /^delivered at/)
+  t.equal((await api(`DELETE /topics/later/delayed/${ids[0]}`)).status, 409)
+  t.equal((await api(`DELETE /topics/curl/delayed/${ids[1]}`)).status, 404)
+})
+
+t.test('an operator decides a half message', async t => {
+  const listener = {
+    executeLocalTransaction: () => 'unknown' as const,
+    checkLocalTransaction: () => 'unknown' as const
+  }
+  await client.transactionProducer({ group: 'shop', topics: ['live'], listener })
+    .sendTransactional({ topic: 'live', value: 'half' })
+  const { items: [half] } = await ok('GET /half')
+  t.match(half, { topic: 'live', group: 'shop', state: 'prepared' })
+  await ok(`POST /topics/live/half/${half.id}/commit`)
+  t.same(values(await ok('GET /topics/live/messages?contains=half&wait=30s')), ['half'])
+})
+
+t.test('a job tells what went wrong, and survives a worker that leaves', async t => {
+  const tube = `/tubes/${segmentOf(nasty)}`
+  const { id } = await ok(`POST ${tube}/jobs?ttr=200ms`, 'work')
+  await ok(`POST ${tube}/reserve`)
+  const { items: [{ token }] } = await ok(`POST ${tube}/reserve?wait=30s`)
+  await ok(`POST /jobs/${id}/bury?token=${token}`)
+  t.same(codes(await ok(`GET /jobs/${id}`)), ['buried', 'crashed', 'failed'])
+  t.has((await ok('GET /tubes')).items, [{ name: nasty, buried: 1 }])
+  t.same(await ok(`POST ${tube}/kick`), { executed: true, count: 1 })
+  t.match((await api(`POST /jobs/${id}/finish?token=1`)).json, { status: 409, detail: /is ready/ })
+  await ok(`POST /jobs/${id}/delete`)
+
+  const leaving = new AbortController()
+  const url = `http://${broker.address}/api/v1/tubes/left/reserve?wait=60s`
+  const waiting = async () => (await api('GET /tubes/left')).json.waiting ?? 0
+  fetch(url, { method: 'POST', signal: leaving.signal }).catch(() => {})
+  await until(async () => await waiting() === 1)
+  leaving.abort()
+  await until(async () => await waiting() === 0)
+  await ok('POST /tubes/left/jobs', 'kept')
+  t.match((await ok('GET /tubes/left/jobs')).items, [{ state: 'ready', attempts: 0, body: { text: 'kept' } }])
+})
+
+t.test('dead letters are grouped by error, and redriven by group', async t => {
+  const letters = client.deadLetters({ topic: 'live', group: 'a/b', retry: { maxRetries: 0 } })
+  const errors = ['order 17 is unknown', 'order 4711 is unknown', 'order 5 is unknown', 'HTTP 503 <b>']
+  for (const [offset, errorMessage] of errors.entries()) {
+    await letters.handleFailedMessage({ topic: 'live', partition: 0, offset, value: `v${offset}` }, { errorMessage })
+  }
+  const pattern = 'order # is unknown'
+  t.match((await ok('GET /dead-letters')).items, [{
+    count: 4,
+    errors: [{ pattern, count: 3 }, { pattern: errors[3] }]
+  }])
+  const path = '/dead-letters/live/a%2Fb'
+  const first = await ok(`GET ${path}/letters?limit=3`)
+  const rest = await ok(`GET ${path}/letters?cursor=${first.cursor}`)
+  t.same([...values(first), ...values(rest)].sort(), ['v0', 'v1', 'v2', 'v3'])
+  t.equal((await api(`POST ${path}/drop`)).status, 400)
+  t.same(await ok(`POST ${path}/redrive`, { pattern, dryRun: true }), { executed: false, count: 3 })
+  t.same(await ok(`POST ${path}/redrive`, { pattern }), { executed: true, count: 3 })
+  t.same(await ok(`POST ${path}/drop`, { all: true }), { executed: true, count: 1 })
+  t.equal((await ok(`GET ${path}`)).count, 0)
+})
+
+t.test('a broker shows its threads, disk and settings', async t => {
+  const { items: [{ id }] } = await ok('GET /brokers')
+  const details = await ok(`GET /brokers/${id}`)
+  t.match(details, { state: 'up', version: /^\d/, threads: { length: 1 }, disk: { path: dataDir } })
+  t.match(details.settings.find(({ value }: any) => value === dataDir), { source: 'startBroker' })
+  t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
+})

@@ -1,0 +1,58 @@
+/** The routes of /api/v1 on three brokers with security on: rights, moves, and a broker that is down. */
+import t from 'tap'
+import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
+import { until } from '../../until.ts'
+import { apiOf, okOf } from './kit.ts'
+
+const folder = await securityFolder(t)
+const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto' })
+const { address } = brokers.running.get(0)!
+const api = apiOf(address, { ca: folder.ca, auth: `admin:${folder.adminPassword}` })
+const ok = okOf(api)
+
+t.test('a user gets what the ACLs allow, and learns which right is missing', async t => {
+  await ok('POST /topics', { name: 'orders', partitions: 3, replicas: 3 })
+  await ok('POST /topics', { name: 'secret', partitions: 3, replicas: 1 })
+  await ok('PUT /users/a%2Fb', { password: 'a long password' })
+  const right = { operation: 'Write', resourceType: 'Topic', resourceName: 'orders' }
+  await ok('POST /acls', { acls: [{ principal: 'User:a/b', ...right }] })
+  await ok('PATCH /quotas', { entity: { user: 'a/b' }, values: { producer_byte_rate: 1e6 } })
+  t.match((await ok('GET /users')).items, [{ name: 'a/b' }])
+  await until(async () => (await ok('GET /quotas')).total === 1)
+
+  const user = apiOf(address, { ca: folder.ca, auth: 'a/b:a long password' })
+  await until(async () => (await user('POST /topics/orders/messages', 'x')).status === 200)
+  t.match((await user('GET /topics')).json, { items: [{ name: 'orders', messages: 1, bytes: null }], total: 1 })
+  const denials = {
+    'GET /topics/orders/messages': 'Read Topic orders',
+    'GET /topics/secret/messages/tail': 'Read Topic secret',
+    'POST /topics/secret/messages': 'Write Topic secret',
+    'DELETE /topics/orders': 'Delete Topic orders',
+    'GET /groups/g': 'Describe Group g',
+    'POST /tubes/mail/jobs': 'Write Topic :tube:mail',
+    'GET /brokers': 'Describe Cluster kafka-cluster',
+    'GET /users': 'Describe Cluster kafka-cluster'
+  }
+  for (const [request, missing] of Object.entries(denials)) {
+    const { status, json } = await user(request)
+    t.same([status, Object.values(json.missingRight ?? {}).join(' ')], [403, missing], request)
+  }
+  t.match((await user(`GET /acls/explain?${new URLSearchParams(right)}`)).json, { isAllowed: true, acls: [right] })
+  t.equal((await api('DELETE /acls')).status, 400)
+  t.match(await ok('DELETE /acls?principal=User:a/b'), { acls: [right] })
+  await ok('DELETE /users/a%2Fb')
+})
+
+t.test('partitions move, and a broker that is down leaves lists that say so', async t => {
+  const partitions = async (): Promise<any[]> => (await ok('GET /topics/secret')).partitions
+  const last = (await ok('GET /brokers')).items.find(({ port }: any) => port === brokers.running.get(2)!.port).id
+  const { partition } = (await partitions()).find(({ leader }) => leader !== last)
+  t.match(await ok(`PUT /moves/secret/${partition}`, { to: [last] }), { executed: true, moves: [{ to: [last] }] })
+  await until(async () => (await ok('GET /moves')).total === 0 && (await partitions())[partition].leader === last)
+  await brokers.stop(2)
+  await until(async () => (await ok('GET /brokers')).items.some(({ state }: any) => state === 'down'))
+  await until(async () => (await partitions())[partition].leader === null)
+  t.match(await ok('GET /topics'), { total: 2, incomplete: [{ detail: /secret\/\d.* no leader/ }] })
+  t.match(await ok('GET /topics/secret/messages'), { done: false, incomplete: [{ code: 'LEADER_NOT_AVAILABLE' }] })
+  t.equal((await api('GET /topics/secret/messages/export')).status, 503)
+})
