@@ -13,14 +13,8 @@ import { PartitionState } from '../actors/partition/partition-state.ts'
 import { QuarantinedPartition } from '../actors/partition/quarantined.ts'
 import { Traffic } from '../actors/partition/traffic.ts'
 import { CoordinatorShard } from '../actors/shard/coordinator-shard.ts'
-import {
-  type CoordinatedEntries,
-  coordinatedEntries,
-  membersOf,
-  openShard,
-  type Shard,
-  takeTransactionCounts
-} from './coordinator-shards.ts'
+import type * as Coordinators from './coordinator-shards.ts'
+import type { CoordinatedEntries, Shard } from './coordinator-shards.ts'
 import { countRound, measureCompaction } from './compaction-metrics.ts'
 import { partitionConfig } from './partition-config.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
@@ -66,6 +60,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly scans: Scans
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
+  readonly coordinators: () => Promise<typeof Coordinators>
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
   /** Undefined if security is off. */
@@ -79,6 +74,8 @@ export class PartitionFactory {
   readonly #open = new Map<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
   readonly #shards = new Set<Shard>()
+  /** Loaded with the first shard. */
+  #coordinators!: typeof Coordinators
   readonly #stalls: StallWatch
   /** Limits the share of each turn that deliveries of pending messages take. */
   readonly #share: TurnShare
@@ -145,7 +142,7 @@ export class PartitionFactory {
 
   #measureTransactions (): void {
     const { clock, metrics: row } = this.#options
-    const all = Array.from(this.#shards, takeTransactionCounts)
+    const all = Array.from(this.#shards, shard => this.#coordinators.takeTransactionCounts(shard))
     const oldestAt = all.reduce((oldest, { oldestAt }) => Math.min(oldest, oldestAt), Infinity)
     row.set(metrics.transactionsOpen, all.reduce((sum, { open }) => sum + open, 0))
     row.set(
@@ -162,7 +159,7 @@ export class PartitionFactory {
 
   /** The number of members in the groups that this thread's shards coordinate. */
   get groupMembers (): number {
-    return this.#shards.values().reduce((count, shard) => count + membersOf(shard), 0)
+    return this.#shards.values().reduce((count, shard) => count + this.#coordinators.membersOf(shard), 0)
   }
 
   /**
@@ -206,7 +203,7 @@ export class PartitionFactory {
       await logs.giveUp(topicId, partition)
       await notes.removeDiverged()
     }
-    let derived = derivedOf(spec, config)
+    let derived = await this.#derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
     const open = async (): ReturnType<ReactorLogs['open']> =>
       await logs.open(topicId, partition, config, state, {
@@ -219,7 +216,7 @@ export class PartitionFactory {
     if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {
       logger.error({ topic, partition, ...opened.damage }, 'log is damaged; fetching it again from the other replicas')
       await logs.giveUp(topicId, partition)
-      derived = derivedOf(spec, config)
+      derived = await this.#derivedOf(spec, config)
       state = replicas.state(spec.initial, derived)
       opened = await open()
     }
@@ -260,7 +257,7 @@ export class PartitionFactory {
     }
     const restartedAtMs = fresh ? 0 : clock.monotonicMs()
     const actor = !(derived instanceof PartitionState)
-      ? openShard(
+      ? this.#coordinators.openShard(
         derived,
         { ...common, configOf, restartedAtMs },
         { ...this.#options, network: networkId(context.thread) }
@@ -310,6 +307,14 @@ export class PartitionFactory {
     return actor
   }
 
+  /** Returns the empty state that a log is replayed into: a partition's state, or a coordinator's table. */
+  async #derivedOf (spec: PartitionSpec, config?: PartitionConfig): Promise<PartitionState | CoordinatedEntries> {
+    const holds = heldBy(spec)
+    if (holds === undefined || holds === jobsTopic.holds) return new PartitionState(config?.dedup)
+    this.#coordinators = await this.#options.coordinators()
+    return this.#coordinators.coordinatedEntries(holds) ?? new PartitionState(config?.dedup)
+  }
+
   /**
    * Whether a damaged log can be discarded, because its group has other voters or does not rely on this replica yet.
    * The voters come from the log's last snapshot, not from the controller's target, which may be far ahead of the
@@ -324,7 +329,7 @@ export class PartitionFactory {
     const snapshot = await logs.newestSnapshot(topicId, partition)
     // Without a snapshot, an internal topic's damaged log has nothing left that could be recovered.
     if (snapshot === undefined) return hasOthers && isInternal(spec)
-    const state = replicas.state([], derivedOf(spec))
+    const state = replicas.state([], await this.#derivedOf(spec))
     state.restore(snapshot)
     const { voters, outgoing } = state.configurations.current
     return [...voters, ...outgoing].some(voter => voter !== context.init.membership.member)
@@ -405,9 +410,4 @@ function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shar
   return actor instanceof Partition
     ? { ...common, isServing: () => actor.jobCounts !== undefined, appliedEnd: () => actor.jobsEnd }
     : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
-}
-
-/** Returns the empty state that a partition's log is replayed into: a partition's state, or a coordinator's table. */
-function derivedOf (spec: PartitionSpec, config?: PartitionConfig): PartitionState | CoordinatedEntries {
-  return coordinatedEntries(heldBy(spec)) ?? new PartitionState(config?.dedup)
 }

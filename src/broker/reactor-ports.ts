@@ -19,11 +19,13 @@ import type { HttpPort } from '../net/kafka/kafka-server.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
 import type { Transport } from '../net/peers/transport.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
-import type { PeerLinks } from '../net/peers/peer-links.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import { openWriteBatch } from './batched-sends.ts'
+import type * as ControlActors from './control-actors.ts'
+import type * as Coordinators from './coordinator-shards.ts'
 import type { openJobs } from './open-jobs.ts'
 import type { openMonitor } from './open-monitor.ts'
+import type { openPeers } from './open-peers.ts'
 import type { ClientTls } from './open-tls.ts'
 import { openPageCache } from './sendfile.ts'
 import type { ThreadContext } from '../runtime/program.ts'
@@ -61,10 +63,12 @@ export interface ReactorPorts {
   http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
   /** Loads the history and the alerts. Absent on all threads but the first, and if they are off. */
   readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
-  /** These three load code that many threads never need. Loading takes real time, which a simulator must avoid. */
+  /** These load code that many threads never need. Loading takes real time, which a simulator must avoid. */
   decompress(): Promise<Decompress>
   openJobs(): Promise<typeof openJobs>
-  peerLinks(): Promise<typeof PeerLinks>
+  openPeers(): Promise<typeof openPeers>
+  controlActors(): Promise<typeof ControlActors>
+  readonly coordinators: () => Promise<typeof Coordinators>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
@@ -124,7 +128,9 @@ export function nodePorts (
       : async () => (await import('./open-monitor.ts')).openMonitor,
     decompress: async () => (await import('../record/compression.ts')).decompress,
     openJobs: async () => (await import('./open-jobs.ts')).openJobs,
-    peerLinks: async () => (await import('../net/peers/peer-links.ts')).PeerLinks,
+    openPeers: async () => (await import('./open-peers.ts')).openPeers,
+    controlActors: async () => await import('./control-actors.ts'),
+    coordinators: async () => await import('./coordinator-shards.ts'),
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()
       return () => clearInterval(timer)

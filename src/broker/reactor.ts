@@ -2,36 +2,26 @@
  * The program of one reactor thread: the services that its actors share (disk, append memory, readers, logger), and the
  * factory for each kind of actor. Only this file and broker.ts see all layers.
  */
-import { join } from 'node:path'
-import { Controller } from '../actors/controller/controller.ts'
-import type { JoinAttempted } from '../actors/controller/rejoin.ts'
-import type { BrokerLeft, BrokerRegistration } from '../actors/controller/messages.ts'
+import type { BrokerLeft } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
-import { controllerTiming, metadataGroupKey, metadataTopicId } from '../actors/controller/options.ts'
-import { TooOld } from '../actors/controller/registration.ts'
-import { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
+import type { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
 import { groupCodecs } from '../actors/groups/codec.ts'
 import { jobCodecs } from '../actors/jobs/codec.ts'
 import { partitionCodecs } from '../actors/partition/codec.ts'
 import { transactionCodecs } from '../actors/transactions/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
-import { Votes } from '../replica/votes.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import { defaultListenerName } from '../base/config/listener-names.ts'
-import type { ActorId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
 import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
-import { featureRange, journalLevel } from '../base/versions.ts'
-import { reachableThreads, requestSettings } from './request-settings.ts'
-import { spendReserve } from '../disk/data-directory.ts'
-import { HardStateStore } from '../disk/hard-state-store.ts'
+import { journalLevel } from '../base/versions.ts'
+import { requestSettings } from './request-settings.ts'
 import { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { ReadThrottle } from '../log/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
-import { remoteKinds } from './remote-kinds.ts'
 import { brokerSecurity, tubeRights } from './broker-security.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
@@ -40,22 +30,16 @@ import type { PreparedHandle } from '../net/client-socket.ts'
 import { Gateway } from '../net/gateway/gateway.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
-import { readJoinRequest } from '../discovery/responses.ts'
-import { comeBack, type CameBack } from '../discovery/rejoin.ts'
-import { discoveredOf } from '../discovery/membership.ts'
-import { peerLimits } from '../net/peers/peer-links-options.ts'
-import type { ListenAt } from '../net/peers/transport.ts'
 import { moveOptions } from './move-options.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenMonitor, openMonitor } from './open-monitor.ts'
 import type { ClientTls } from './open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
 import { PartitionFactory } from './partition-factory.ts'
-import { openMetadata, type OpenedMetadata } from './metadata-opening.ts'
-import { partitionPlacer } from './partition-placer.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
 import { ReactorLogs } from './reactor-logs.ts'
 import type { ReactorSecurity } from './reactor-security.ts'
+import type { ReactorParts } from './reactor-parts.ts'
 import { nodePorts, type ReactorPorts } from './reactor-ports.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/cell.ts'
@@ -81,7 +65,6 @@ const creditBytesMax = 8 * 1024 * 1024
 const requestMemoryBytes = 64 * 1024 * 1024
 const threadRequestMemoryBytesMin = 32 * 1024 * 1024
 const unsentBytesMax = 16 * 1024 * 1024
-const partitionsMax = 50_000
 /**
  * The most files that a thread keeps open for reading, and also the most surplus connections that it keeps open for
  * HTTP. Both are lower if the file descriptor limit is low.
@@ -265,6 +248,7 @@ class Reactor {
       leaders: this.#leaders,
       logger: this.#logger,
       every: ports.every,
+      coordinators: ports.coordinators,
       featureLevel,
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway)
     })
@@ -294,16 +278,11 @@ class Reactor {
         network: async (_spec: unknown, context: ActorContext) => this.#makeNetwork(context),
         listener: async (spec: Extract<ReactorSpec, { type: 'listener' }>, { fresh }: ActorContext) =>
           await this.#makeListener(spec, fresh),
-        votes: async () => await this.#makeVotes(),
+        votes: async () => await (await this.#ports.controlActors()).openVotes(this.#parts),
         controller: async () => await this.#makeController(),
         peers: async ({ listen }: Extract<ReactorSpec, { type: 'peers' }>, context: ActorContext) =>
-          await this.#openPeers(listen, context),
-        groups: async () => (this.#groups = new GroupsInMemory({
-          controller: controllerId(this.#context.threads),
-          random: this.#ports.random,
-          wallMs: () => clock.wallMs(),
-          warn: (fields, text) => this.#logger.warn(fields, text)
-        })),
+          await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
+        groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
         partition: async (spec: PartitionSpec, { fresh }: ActorContext) =>
           await this.#partitions.make(spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
@@ -517,124 +496,19 @@ class Reactor {
     }
   }
 
-  async #openPeers (listen: ListenAt | undefined, { self }: ActorContext): Promise<Actor> {
-    const { init, system, thread, threads } = this.#context
-    const { membership, directoryId, raftAddress, incarnation } = init
-    const { clusterId, member, nodeId, metadataInitialVoters: founders, peers } = membership
-    const me = { nodeName: this.#config.nodeId, directoryId, address: raftAddress! }
-    const PeerLinks = await this.#ports.peerLinks()
-    return await PeerLinks.open({
-      identity: { clusterId, member, nodeName: this.#config.nodeId, directoryId, incarnation },
-      thread,
-      links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
-      controller: controllerId(threads),
-      listen,
-      discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers }, me),
-      readJoin: readJoinRequest,
-      remoteKinds,
-      limits: peerLimits(this.#config.messageMaxBytes)
-    }, {
-      self,
-      runtime: system,
-      transport: this.#ports.transport,
-      acceptClient: this.#acceptDelegated,
-      random: this.#ports.random,
-      metrics: this.#metrics,
-      logger: this.#logger
-    })
-  }
+  // ---- actors whose code most threads never load
 
-  // ---- state
-
-  async #makeVotes (): Promise<Actor> {
-    const folder = join(this.#config.dataDir, 'meta')
-    const store = await HardStateStore.open(this.#ports.disk, folder)
-    return new Votes(
-      store,
-      async () => await spendReserve(this.#ports.disk, folder),
-      controllerId(this.#context.threads)
-    )
+  get #parts (): ReactorParts {
+    return { context: this.#context, ports: this.#ports, metrics: this.#metrics, logger: this.#logger }
   }
 
   async #makeController (): Promise<Actor> {
-    const { init, thread, threads } = this.#context
-    const { membership, broker, raftAddress, directoryId } = init
-    const config = this.#config
-    const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
-      Array.from({ length: threads }, (_, index) => idOf(index))
-    const registration: BrokerRegistration = {
-      name: config.nodeId,
-      directoryId,
-      host: broker.host,
-      port: broker.port,
-      raftHost: raftAddress?.host ?? '',
-      raftPort: raftAddress?.port ?? 0,
-      rack: config.rack === '' ? null : config.rack,
-      features: featureRange,
-      ...init.listeners.length === 0 ? {} : { listeners: init.listeners }
-    }
-    const notes = this.#logs.notes(metadataTopicId, 0)
-    const { log, state, entries } = await this.#openMetadata(registration)
-    return new Controller({
-      replica: this.#replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
-      entries,
-      compaction: {
-        changesMax: Math.min(
-          config.raftControllerSnapshotFreq,
-          config.raftSnapshotEntries > 0 ? config.raftSnapshotEntries : Infinity
-        ),
-        overhead: config.raftCompactionOverhead
-      },
-      placer: partitionPlacer(this.#context.placer, this.#logger, this.#logs),
-      groups: groupsId(threads),
-      edges: ofThreads(index => index as ActorId),
-      peers: raftAddress === undefined
-        ? []
-        : [
-          peersId(threads, thread),
-          ...ofThreads(index => peersId(threads, index)).filter(id => id !== peersId(threads, thread))
-        ],
-      clusterId: membership.clusterId,
-      nodeId: membership.nodeId,
-      member: membership.member,
-      registration,
-      threads: reachableThreads(this.#context),
-      founders: membership.metadataInitialVoters,
-      knownPeers: membership.peers,
-      comeBack: raftAddress === undefined || membership.fresh
-        ? undefined
-        : peers => ({
-          run: post => {
-            comeBack({ config, membership, request: registration, calls: this.#ports.calls }, peers)
-              .catch((): CameBack => ({ peers: [], rejection: undefined }))
-              .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
-          }
-        }),
-      random: this.#ports.random,
-      defaultPartitions: config.numPartitions,
-      defaultReplicas: config.defaultReplicationFactor,
-      controllerVoters: config.controllerVoters,
-      partitionsMax,
-      // In a cluster, most new partitions may go to other brokers, so only one is checked for here.
-      shortageFor: partitions => this.#ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
-      timing: { ...controllerTiming, sessionMs: config.brokerSessionMs },
-      usedBytes: () => this.#total(metrics.logBytes),
-      note: (fields, text) => this.#logger.info(fields, text)
-    })
-  }
-
-  async #openMetadata (registration: BrokerRegistration): Promise<OpenedMetadata> {
+    const { openController } = await this.#ports.controlActors()
+    const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
-      return await openMetadata({
-        config: this.#config,
-        membership: this.#context.init.membership,
-        registration,
-        logs: this.#logs,
-        replicas: this.#replicas,
-        logger: this.#logger
-      })
+      return await openController({ ...this.#parts, logs: this.#logs, replicas: this.#replicas, usedBytes })
     } catch (error) {
-      if (error instanceof TooOld) throw this.#unfit = new Unstartable(error.message)
+      if (error instanceof Unstartable) this.#unfit = error
       throw error
     }
   }

@@ -75,6 +75,7 @@ async function made (
     context: { init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true } },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
+    coordinators: async () => await import('../../src/broker/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
     replicas: {

@@ -15,7 +15,6 @@ import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
-import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import {
   controllerName,
   groupsName,
@@ -26,6 +25,9 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
+import * as controlActors from '../../src/broker/control-actors.ts'
+import * as coordinators from '../../src/broker/coordinator-shards.ts'
+import { openPeers } from '../../src/broker/open-peers.ts'
 import { openJobs } from '../../src/broker/open-jobs.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor-ports.ts'
@@ -348,7 +350,9 @@ export class SimBroker {
       http: () => ({ serve: connection => connection.destroy('no HTTP here') }),
       decompress: async () => decompress,
       openJobs: async () => openJobs,
-      peerLinks: async () => PeerLinks,
+      openPeers: async () => openPeers,
+      controlActors: async () => controlActors,
+      coordinators: async () => coordinators,
       every: (periodMs, callback) => {
         let cancel = (): void => {}
         const again = (): void => {
