@@ -2,6 +2,7 @@
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { TubeRights } from '../actors/jobs/job-access.ts'
 import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
+import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import { TurnShare } from '../actors/pending/turn-share.ts'
@@ -61,6 +62,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
   readonly coordinators: () => Promise<typeof Coordinators>
+  readonly pendingJobs: () => Promise<typeof PendingJobs>
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
   /** Undefined if security is off. */
@@ -186,6 +188,7 @@ export class PartitionFactory {
     const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
       partitionConfig(context.init.config, settings)
     const config = configOf(spec.config)
+    const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
     // A replica added later replays the group's history from the start. It passes obsolete configurations, which may
     // include it from an earlier membership. The amnesia note keeps it from voting or leading under those.
     const notes = logs.notes(topicId, partition)
@@ -271,7 +274,7 @@ export class PartitionFactory {
         pendingBytesMax,
         returningIdEnd: spec.returningIdEnd,
         traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
-        holdsJobs: heldBy(spec) === jobsTopic.holds,
+        Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,
         featureLevel: this.#options.featureLevel,

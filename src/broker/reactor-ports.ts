@@ -2,6 +2,7 @@
  * The interface from a reactor thread to the outside world: time, randomness, files, sockets, other threads and
  * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
+import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
 import { MetricRow } from '../base/metrics/metrics.ts'
@@ -69,6 +70,7 @@ export interface ReactorPorts {
   openPeers(): Promise<typeof openPeers>
   controlActors(): Promise<typeof ControlActors>
   readonly coordinators: () => Promise<typeof Coordinators>
+  readonly pendingJobs: () => Promise<typeof PendingJobs>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
@@ -131,6 +133,7 @@ export function nodePorts (
     openPeers: async () => (await import('./open-peers.ts')).openPeers,
     controlActors: async () => await import('./control-actors.ts'),
     coordinators: async () => await import('./coordinator-shards.ts'),
+    pendingJobs: async () => (await import('../actors/jobs/pending-jobs.ts')).PendingJobs,
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()
       return () => clearInterval(timer)

@@ -249,6 +249,7 @@ class Reactor {
       logger: this.#logger,
       every: ports.every,
       coordinators: ports.coordinators,
+      pendingJobs: ports.pendingJobs,
       featureLevel,
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway)
     })

@@ -18,5 +18,11 @@ module.enableCompileCache()
 // default size of 4 is too small for the group commits of many logs.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.min(Math.max(16, 4 * availableParallelism()), 64))
 
-const { runProgram } = await import('./program.ts')
-process.exitCode = await runProgram(process.argv.slice(2))
+// The allocator inside the CRC package reads this when it loads. It would take a huge page of 2 MiB for a few bytes.
+process.env.MIMALLOC_ALLOW_THP ??= '0'
+
+// A broker would keep the other commands in memory for as long as it runs.
+const args = process.argv.slice(2)
+const { brokerProgram, runWith } = await import('./base-program.ts')
+const program = args[0] === 'broker' ? brokerProgram() : (await import('./program.ts')).buildProgram()
+process.exitCode = await runWith(program, args)

@@ -1,26 +1,19 @@
-/** Assembles the command line from its commands, runs it, and determines the exit code. */
-import { Command, CommanderError } from 'commander'
-import { isClientFile } from '../base/config/config-file.ts'
-import { settingFlag, settingNames } from '../base/config/config.ts'
-import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
+/** Assembles the command line from its commands. */
+import type { Command } from 'commander'
+import { brokerProgram } from './base-program.ts'
 import { addAclCommands } from './acl/acl-program.ts'
 import { addAlertsCommands } from './alerts/alerts-program.ts'
-import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
-import { clientConfig, readConfigFile } from './client-session.ts'
 import { addClusterCommands } from './cluster/cluster-program.ts'
 import { addBenchCommands } from './bench/bench-program.ts'
 import { addConfigCommands } from './broker/config-program.ts'
 import { addCompletionCommand } from './completion/completion-program.ts'
 import { addDelayCommands } from './delay/delay-program.ts'
 import { addDlqCommands } from './dlq/dlq-program.ts'
-import { describeFailure, exitCode } from './failure.ts'
 import { addGroupCommands } from './group/group-program.ts'
 import { addHalfCommands } from './half/half-program.ts'
-import { examples } from './help.ts'
 import { addJobsCommands } from './jobs/jobs-program.ts'
 import { addLogCommands } from './log/log-program.ts'
 import { addMessageCommands } from './messages/message-program.ts'
-import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addProfileCommands } from './profiles/profile-program.ts'
 import { addQuotaCommands } from './quota/quota-program.ts'
@@ -29,40 +22,10 @@ import { addTopCommand } from './top/top-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
-import { version } from '../base/package-version.ts'
-import { programName } from './command-line.ts'
 
 /** Builds the command tree without running anything. */
 export function buildProgram (): Command {
-  const program = new Command('ringmq')
-    .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
-    .version(version)
-    .exitOverride()
-    .showHelpAfterError('(use --help for usage)')
-    .addHelpText(
-      'after',
-      examples(
-        'broker',
-        'create-topic --topic demo --partitions 3',
-        'produce --topic demo --file app.log',
-        'consume --topic demo --follow',
-        'cluster status',
-        'group list',
-        'delay list --topic demo',
-        'jobs stats'
-      ) +
-        `\n${programName} COMMAND --help shows the flags of a command, with examples.`
-    )
-
-  addBrokerFlags(program.command('broker').description('start a broker'))
-    .option('--lower-security', 'let a broker that has run with --security on start with a lower mode')
-    .addHelpText(
-      'after',
-      examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +
-        '\nEach flag is also a file key and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.'
-    )
-    .action((flags: Record<string, unknown>) => runBroker(flags))
-
+  const program = brokerProgram()
   addTopicCommands(program)
   addMessageCommands(program)
   addClusterCommands(program)
@@ -85,66 +48,4 @@ export function buildProgram (): Command {
   addLogCommands(program)
   addCompletionCommand(program)
   return program
-}
-
-function knownFlags (program: Command): KnownFlags {
-  const all = program.commands.flatMap(command => [command, ...command.commands])
-  const options = all.flatMap(command => command.options)
-  const takesSettings = (command: Command): boolean =>
-    command.name() === 'broker' || command.parent?.name() === 'config'
-  const clientOnly = new Set(
-    all.filter(command => !takesSettings(command)).flatMap(command =>
-      command.options.map(option => option.attributeName())
-    )
-  )
-  const names = (wanted: typeof options): Set<string> => new Set(wanted.map(option => option.long!.slice(2)))
-  return {
-    withValue: names(options.filter(option => option.required)),
-    switches: names(options.filter(option => !option.required)),
-    bare: names(options.filter(option => option.isBoolean())),
-    groups: new Map(
-      program.commands.filter(command => command.commands.length > 0).map(
-        command => [command.name(), new Set(command.commands.map(inner => inner.name()))]
-      )
-    ),
-    brokerOnly: new Set(settingNames.map(name => settingFlag(name).slice(2)).filter(flag => !clientOnly.has(flag)))
-  }
-}
-
-function fileKind (path: string): FileKind {
-  return isClientFile(readConfigFile(path))
-    ? { kind: 'client', command: clientConfig({ config: [path] }).commandType }
-    : { kind: 'broker' }
-}
-
-/**
- * Runs the command in `args`, which exclude the program and script names. Returns the exit code, and prints a failure
- * as one line on stderr.
- */
-export async function runProgram (args: readonly string[]): Promise<number> {
-  watchStdout()
-  const code = await runCommand(args)
-  const failure = await stdoutFailure()
-  if (failure === undefined || code !== exitCode.ok) return code
-  console.error(`ringmq: cannot write the output: ${failure.message}`)
-  return exitCode.failed
-}
-
-async function runCommand (args: readonly string[]): Promise<number> {
-  const program = buildProgram()
-  const commands = new Set(program.commands.map(command => command.name()).concat('help'))
-  try {
-    const normalized = normalizeArguments(args, commands, knownFlags(program), fileKind)
-    if (normalized.length === 0) {
-      program.outputHelp()
-      return exitCode.ok
-    }
-    await program.parseAsync(normalized, { from: 'user' })
-    return exitCode.ok
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? exitCode.ok : exitCode.usage
-    const { text, code } = describeFailure(error)
-    console.error(`ringmq: ${text}`)
-    return code
-  }
 }

@@ -27,7 +27,9 @@ import type { Segment } from './segment.ts'
  */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
-const zeros = new Uint8Array(1 << 20)
+const preallocateBytesMax = 1 << 20
+/** Allocated on first use, because it would stay resident on a thread that never needs it. */
+let zeros: Uint8Array | undefined
 /**
  * A write on this thread counts as slow above `slowWriteMs`, although the thread may merely have been descheduled. When
  * slow writes exceed `slowTotalMsMax` within a second, writes move to libuv's pool for a second.
@@ -199,8 +201,8 @@ export class GroupWriter {
   #addZeros (segment: Segment, parts: Uint8Array[], config: LogConfig): void {
     const bytes = Math.min(this.#preallocateBytes, config.segmentBytesMax - segment.size)
     if (bytes <= 0) return
-    parts.push(zeros.subarray(0, bytes))
+    parts.push((zeros ??= new Uint8Array(preallocateBytesMax)).subarray(0, bytes))
     segment.preallocatedEnd = segment.size + bytes
-    this.#preallocateBytes = Math.min(this.#preallocateBytes * 2, zeros.length)
+    this.#preallocateBytes = Math.min(this.#preallocateBytes * 2, preallocateBytesMax)
   }
 }

@@ -47,7 +47,11 @@ t.test('a standalone broker with security off', async t => {
   t.same(await threadsWith(/peer-links\.ts/), [false, false, false], 'loads no links')
   t.same(await threadsWith(/actor-system\.ts|\/src\/log\//), [false, true, true], 'only reactors load actors and logs')
   t.same(await threadsWith(/controller\/controller\.ts/), [false, true, false], 'one thread loads the controller')
-  t.same(await threadsWith(/transaction-coordinator\.ts|^node:zlib$/), [false, false, false], 'loads no unused code')
+  t.same(
+    await threadsWith(/(transaction-coordinator|job-queue)\.ts|^node:zlib$/),
+    [false, false, false],
+    'loads no unused code'
+  )
   t.same(await threadsWith(/valibot/), [true, false, false], 'only the main thread parses settings')
   t.same(await threadsWith(/jobs-server\.ts/), [false, true, false], 'only one thread loads the beanstalkd server')
 

@@ -1,6 +1,7 @@
 /** Runs a command line within the test's own process: far cheaper than a process of its own. */
 import type { Test } from 'tap'
-import { runProgram } from '../../src/cli/program.ts'
+import { runWith } from '../../src/cli/base-program.ts'
+import { buildProgram } from '../../src/cli/program.ts'
 
 export interface Output {
   readonly code: number
@@ -29,7 +30,7 @@ export async function runHere (t: Test, args: readonly string[]): Promise<Output
     return true
   }
   try {
-    const code = await runProgram(args)
+    const code = await runWith(buildProgram(), args)
     return {
       code,
       stdout: Buffer.concat(printed).toString(),

@@ -25,6 +25,7 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
+import { PendingJobs } from '../../src/actors/jobs/pending-jobs.ts'
 import * as controlActors from '../../src/broker/control-actors.ts'
 import * as coordinators from '../../src/broker/coordinator-shards.ts'
 import { openPeers } from '../../src/broker/open-peers.ts'
@@ -353,6 +354,7 @@ export class SimBroker {
       openPeers: async () => openPeers,
       controlActors: async () => controlActors,
       coordinators: async () => coordinators,
+      pendingJobs: async () => PendingJobs,
       every: (periodMs, callback) => {
         let cancel = (): void => {}
         const again = (): void => {

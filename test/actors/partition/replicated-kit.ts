@@ -6,6 +6,7 @@ import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../../src/ba
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import type { DedupConfig } from '../../../src/actors/partition/deduplication.ts'
 import type { PartitionConfig } from '../../../src/actors/partition/messages.ts'
+import { PendingJobs } from '../../../src/actors/jobs/pending-jobs.ts'
 import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Partition, type PartitionMessage, type PartitionOptions } from '../../../src/actors/partition/partition.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
@@ -159,7 +160,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             accepting: () => {}
           },
           pendingBytesMax: 64 << 20,
-          holdsJobs: options.holdsJobs === true,
+          Jobs: options.holdsJobs === true ? PendingJobs : undefined,
           ...options.jobs,
           traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
           move: () => {

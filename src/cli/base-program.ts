@@ -1,0 +1,105 @@
+/** The command line with only its `broker` command, and how a command is run and its exit code determined. */
+import { Command, CommanderError } from 'commander'
+import { isClientFile } from '../base/config/config-file.ts'
+import { settingFlag, settingNames } from '../base/config/config.ts'
+import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
+import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
+import { clientConfig, readConfigFile } from './client-session.ts'
+import { describeFailure, exitCode } from './failure.ts'
+import { examples } from './help.ts'
+import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
+import { version } from '../base/package-version.ts'
+import { programName } from './command-line.ts'
+
+export function brokerProgram (): Command {
+  const program = new Command('ringmq')
+    .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
+    .version(version)
+    .exitOverride()
+    .showHelpAfterError('(use --help for usage)')
+    .addHelpText(
+      'after',
+      examples(
+        'broker',
+        'create-topic --topic demo --partitions 3',
+        'produce --topic demo --file app.log',
+        'consume --topic demo --follow',
+        'cluster status',
+        'group list',
+        'delay list --topic demo',
+        'jobs stats'
+      ) +
+        `\n${programName} COMMAND --help shows the flags of a command, with examples.`
+    )
+
+  addBrokerFlags(program.command('broker').description('start a broker'))
+    .option('--lower-security', 'let a broker that has run with --security on start with a lower mode')
+    .addHelpText(
+      'after',
+      examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +
+        '\nEach flag is also a file key and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.'
+    )
+    .action((flags: Record<string, unknown>) => runBroker(flags))
+  return program
+}
+
+function knownFlags (program: Command): KnownFlags {
+  const all = program.commands.flatMap(command => [command, ...command.commands])
+  const options = all.flatMap(command => command.options)
+  const takesSettings = (command: Command): boolean =>
+    command.name() === 'broker' || command.parent?.name() === 'config'
+  const clientOnly = new Set(
+    all.filter(command => !takesSettings(command)).flatMap(command =>
+      command.options.map(option => option.attributeName())
+    )
+  )
+  const names = (wanted: typeof options): Set<string> => new Set(wanted.map(option => option.long!.slice(2)))
+  return {
+    withValue: names(options.filter(option => option.required)),
+    switches: names(options.filter(option => !option.required)),
+    bare: names(options.filter(option => option.isBoolean())),
+    groups: new Map(
+      program.commands.filter(command => command.commands.length > 0).map(
+        command => [command.name(), new Set(command.commands.map(inner => inner.name()))]
+      )
+    ),
+    brokerOnly: new Set(settingNames.map(name => settingFlag(name).slice(2)).filter(flag => !clientOnly.has(flag)))
+  }
+}
+
+function fileKind (path: string): FileKind {
+  return isClientFile(readConfigFile(path))
+    ? { kind: 'client', command: clientConfig({ config: [path] }).commandType }
+    : { kind: 'broker' }
+}
+
+/**
+ * Runs the command in `args`, which exclude the program and script names. Returns the exit code, and prints a failure
+ * as one line on stderr.
+ */
+export async function runWith (program: Command, args: readonly string[]): Promise<number> {
+  watchStdout()
+  const code = await runCommand(program, args)
+  const failure = await stdoutFailure()
+  if (failure === undefined || code !== exitCode.ok) return code
+  console.error(`ringmq: cannot write the output: ${failure.message}`)
+  return exitCode.failed
+}
+
+async function runCommand (program: Command, args: readonly string[]): Promise<number> {
+  const commands = new Set(program.commands.map(command => command.name()).concat('help'))
+  try {
+    const normalized = normalizeArguments(args, commands, knownFlags(program), fileKind)
+    if (normalized.length === 0) {
+      program.outputHelp()
+      return exitCode.ok
+    }
+    await program.parseAsync(normalized, { from: 'user' })
+    return exitCode.ok
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? exitCode.ok : exitCode.usage
+    const { text, code } = describeFailure(error)
+    console.error(`ringmq: ${text}`)
+    return code
+  }
+}
