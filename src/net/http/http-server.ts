@@ -156,11 +156,11 @@ export class HttpServer {
     }
     const path = request.url!.split('?')[0]!
     const route = httpRoutes.get(path)
-    if (route === undefined) return jsonPage(404, { error: 'there are /health, /metrics and /cluster/status' })
+    if (route === undefined) return jsonPage(404, { error: 'there are /health, /ready, /metrics and /cluster/status' })
     if (route.isPublic) return await route.render(this.#pages)
     const { connection, listener } = streamOf(request.socket).client
     if (listener.tls === 'required' && !connection.channel.isTls) {
-      return jsonPage(403, { error: 'this port serves only /health without TLS; use https' })
+      return jsonPage(403, { error: 'this port serves only /health and /ready without TLS; use https' })
     }
     const { authorization } = request.headers
     const rejection = await this.#pages.guard({ connection, listener, path, authorization })

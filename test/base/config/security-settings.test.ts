@@ -130,3 +130,25 @@ t.test('an error does not repeat the password in an address', async t => {
     t.notMatch(problem, 'planted')
   }
 })
+
+t.test('other machines get the console only with a login, or if the settings say so', async t => {
+  const open = { bind: '0.0.0.0:9093' }
+  for (
+    const [entry, options, expected] of [
+      [{}, {}, 'all'],
+      [open, {}, 'monitoring'],
+      [open, { httpConsole: 'on' }, 'all'],
+      [{ ...open, http: 'all' }, {}, 'all'],
+      [open, on, 'all'],
+      [open, { ...on, securityMode: 'migrate' }, 'logged-in'],
+      [{ ...open, auth: 'none' }, on, 'monitoring'],
+      [{ ...open, principal: 'User:scraper' }, on, 'monitoring'],
+      [{ http: 'monitoring' }, { httpConsole: 'on' }, 'monitoring'],
+      [{ http: 'all' }, { httpConsole: 'off' }, 'monitoring']
+    ] as const
+  ) {
+    t.equal(second(entry, options).http, expected, JSON.stringify([entry, options]))
+  }
+  t.equal(listeners({ bindAddr: '0.0.0.0' })[0]!.http, 'monitoring')
+  t.match(problemOf(() => brokerConfig({ httpHosts: 'https://mq.example.com' })), /a host name with an optional port/)
+})

@@ -52,7 +52,7 @@ export class ConsoleGate {
     const { featureLevel } = this.#parts.metadata.cluster
     const { isTls } = connection.channel
     if (listener.tls === 'required' && !isTls) {
-      return { status: 403, detail: 'this port serves only /health without TLS; use https' }
+      return { status: 403, detail: 'this port serves only /health and /ready without TLS; use https' }
     }
     if (admit === undefined) {
       return { status: 503, detail: 'the broker has too many connections; its log names the limit' }

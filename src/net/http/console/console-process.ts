@@ -5,7 +5,7 @@
  * socket closed or taken by another program. Only the main thread ends an idle process, and only if no connection is on
  * its way to it.
  */
-import type { ChildProcess } from 'node:child_process'
+import { type ChildProcess, fork } from 'node:child_process'
 import type net from 'node:net'
 import type { Logger } from '../../../base/logging/logger.ts'
 import type { ConsoleNews, ConsoleStart, LocalSocket } from '../../../security/delegation.ts'
@@ -83,9 +83,7 @@ export class ConsoleProcess {
     const { socket: { key }, entry, logger, limits } = this.#options
     let child: ChildProcess
     try {
-      // Loaded here, so that a broker whose console is unused does not pay for the module.
-      child = process.getBuiltinModule('node:child_process')
-        .fork(entry, [], { execArgv: nodeFlags, stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+      child = fork(entry, [], { execArgv: nodeFlags, stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
     } catch (error) {
       this.#failed((error as Error).message)
       return undefined

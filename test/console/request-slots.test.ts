@@ -1,0 +1,20 @@
+import t from 'tap'
+import { RequestSlots } from '../../src/console/request-slots.ts'
+import { anonymousCaller, type Caller, callerOf } from '../../src/security/caller.ts'
+
+const origin = { host: '10.0.0.1', listener: 'default', isTls: true }
+
+t.test('neither a user nor strangers can take all slots', async t => {
+  const slots = new RequestSlots()
+  const ends: AbortController[] = []
+  const takeAll = (caller: Caller | undefined): number => {
+    for (let count = 0;; count++) {
+      ends.push(new AbortController())
+      if (slots.take(caller, false, ends.at(-1)!.signal) !== undefined) return count
+    }
+  }
+  const [alice, bob] = ['User:alice', 'User:bob'].map(principal => callerOf(origin, principal, 'PLAIN'))
+  t.same([takeAll(undefined), takeAll(alice), takeAll(bob)], [64, 128, 64])
+  for (const end of ends) end.abort()
+  t.equal(takeAll(anonymousCaller(origin)), 256)
+})
