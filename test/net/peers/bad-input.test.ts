@@ -45,7 +45,7 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     [{ from: 1 as MemberId }, RejectReason.member, /two brokers use the same data folder/],
     [{ from: 0 as MemberId }, RejectReason.malformed, /member 0/],
     [{ from: -3 as MemberId }, RejectReason.malformed, /member -3/],
-    [{ purpose: 3 as Purpose }, RejectReason.malformed, /purpose 3/],
+    [{ purpose: 4 as Purpose }, RejectReason.malformed, /purpose 4/],
     [{ versionMin: 2, versionMax: 5 }, RejectReason.version, /versions 2 to 5; this broker supports 1 to 1/],
     [{ versionMin: 0, versionMax: 0 }, RejectReason.version, /versions 0 to 0/]
   ]
