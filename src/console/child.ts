@@ -1,4 +1,4 @@
-/** The life of the console's process: it serves the connections that the broker passes on, and ends with it. */
+/** Runs the console's process, which serves the connections that the broker passes on, and ends with it. */
 import type { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
 import type { ConsoleNews, ConsoleStart } from '../security/delegation.ts'

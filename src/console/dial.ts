@@ -12,7 +12,7 @@ import { dialFrame, type DialResponse, type LinkRoute, type LocalSocket } from '
 const openingBytesMax = 64 * 1024
 const openingMsMax = 10_000
 
-/** @throws Error  the broker is unreachable, or has refused the connection */
+/** @throws Error  the broker is unreachable, or has rejected the connection */
 export async function dial ({ path, key }: LocalSocket, caller: Caller, to: HostPort): Promise<net.Socket> {
   const socket = limited(net.connect(path))
   const response = JSON.parse(String(await exchange(socket, dialFrame({ key, caller, to })))) as DialResponse

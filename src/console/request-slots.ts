@@ -10,7 +10,7 @@ export class RequestSlots {
   /**
    * Takes a slot until `signal` is aborted.
    * @param caller  undefined for a file of the page, which needs no login
-   * @returns why the request is refused, or undefined if it has a slot
+   * @returns why the request is rejected, or undefined if it has a slot
    */
   take (caller: Caller | undefined, waits: boolean, signal: AbortSignal): string | undefined {
     const shares = new Map([['requests', openRequestsMax]])

@@ -77,7 +77,7 @@ export class ConsoleServer {
   }
 
   /**
-   * Reads the whole body, so that no route acts on a part of one. A refused body is read too, because the thread would
+   * Reads the whole body, so that no route acts on a part of one. A rejected body is read too, because the thread would
    * miss a response while it is still sending.
    * @returns undefined if the body is not wanted, or there is no memory for it
    */

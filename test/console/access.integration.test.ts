@@ -152,7 +152,7 @@ t.test('under migrate, with a proxy that ends TLS and with certificates', async 
   t.match(elsewhere.json, { principal: 'User:ANONYMOUS' }, 'the cookie is for one listener')
 
   const link = net.connect(raftPort, '127.0.0.1')
-  t.teardown(() => void link.destroy())
+  t.teardown(() => link.destroy())
   link.write(helloFrame({
     versionMin: 1,
     versionMax: 1,
@@ -196,7 +196,7 @@ t.test("the banner names the console, whose process does not outlive the broker'
   const dataDir = `${await temporaryFolder(t)}/${'long-'.repeat(30)}`
   const flags = ['--bind-port', '0', '--jobs-port', '0', '--threads', '2', '--data-dir', dataDir]
   const broker = startRingmq(['broker', ...flags], { env: { TMPDIR: process.platform === 'linux' ? dataDir : '' } })
-  t.teardown(async () => void await broker.end('SIGKILL'))
+  t.teardown(async () => await broker.end('SIGKILL'))
   const [, address] = /console {2}http:\/\/(\S+)\/ui\n/.exec(await broker.until(/Try next/))!
   const output = async (): Promise<string> => await broker.until(/./) + broker.stderr()
   t.notMatch(await output(), /consolePid/)

@@ -44,7 +44,7 @@ async function openDoor (t: Test, featureLevel?: number) {
   const socket = newLocalSocket()
   const inner = new ConsoleServer(echoApps, socket.key)
   const listener = await listenLocally(socket, accepted => inner.accept(accepted.resume()))
-  t.teardown(() => void listener.close())
+  t.teardown(() => listener.close())
   seen.length = 0
   return { socket, ...await openGate(t, socket, featureLevel) }
 }

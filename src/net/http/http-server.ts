@@ -105,7 +105,7 @@ export class HttpServer {
         this.#route(exchange).catch(() => response.destroy())
       })
     }
-    // With a timeout, Node would promise clients a shorter life of idle connections than they have.
+    // With a timeout, Node would announce a shorter idle limit to clients than the stream enforces.
     return createServer({ maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 }, onRequest(false))
       .on('checkContinue', onRequest(true))
       .on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))

@@ -6,7 +6,7 @@ import type { Problem } from '../problem.ts'
 const shownLengthMax = 300
 
 /**
- * Refuses a request that a page of another origin has caused, which stops cross-site request forgery.
+ * Rejects a request that a page of another origin has caused, which stops cross-site request forgery.
  * @param listed  the setting `http.hosts`
  */
 export function originProblem (
@@ -34,7 +34,7 @@ export function originProblem (
 }
 
 /**
- * Refuses a host name that a stranger could control. Its DNS record could point to this broker after a page has loaded,
+ * Rejects a host name that a stranger could control. Its DNS record could point to this broker after a page has loaded,
  * and the browser would then take the broker for the page's own origin.
  * @param known  the broker's advertised names, and the setting `http.hosts`
  */
