@@ -1,6 +1,6 @@
 /**
- * The context of a route for one request: the caller, and clients that act as the caller. Brokers check, count and audit
- * the requests of these clients like those of any other, so no route checks rights itself.
+ * The context of a route for one request: the caller, and clients that act as the caller. Brokers check, count and
+ * audit the requests of these clients like those of any other, so no route checks rights itself.
  */
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { JobClient } from '../client/jobs/job-client.ts'
