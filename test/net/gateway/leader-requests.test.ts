@@ -126,7 +126,9 @@ t.test('partitions that join a transaction in the same turn share a request, and
       const request = { kind: 'ask-leader', place: { transactionalId: 'orders' }, waitMs: 60_000 } as const
       correlations = bodies.map(body => out.ask<AskLeader>(networkId, { ...request, body: { ...body } }, 60_000))
     },
-    receive: ({ correlation, number }: AnyMessage) => void numbers.set(correlation, number)
+    receive: ({ correlation, number }: AnyMessage) => {
+      numbers.set(correlation, number)
+    }
   }))
   await until(() => numbers.size === bodies.length)
   t.strictSame(received, [bodies[2], { ...join, topics: [['a', [0, 1]], ['b', [0]]], waitMs: 800 }, bodies[4]])
