@@ -65,6 +65,7 @@ function operation (tag: string, endpoint: Endpoint): object {
     requestBody: body === undefined ? undefined : requestBody(body),
     responses: {
       ...success(response),
+      431: { description: 'The URL or the headers are too long.' },
       ...Object.fromEntries(Object.keys(problems).map(status => [status, { $ref: `#/components/responses/${status}` }]))
     }
   }

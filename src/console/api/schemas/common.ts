@@ -11,8 +11,9 @@ export const whole = (min = 0, max = Number.MAX_SAFE_INTEGER) =>
 
 export const int32 = (min = 0) => whole(min, 2 ** 31 - 1)
 
-/** Kafka's strings end at 32,767 bytes, and a character of a JavaScript string takes up to three. */
-export const text = (lengthMin = 0) => v.pipe(v.string(), v.minLength(lengthMin), v.maxLength(10_000))
+/** The default limit suits text that must also fit into a URL. */
+export const text = (lengthMin = 0, lengthMax = 1000) =>
+  v.pipe(v.string(), v.minLength(lengthMin), v.maxLength(lengthMax))
 
 export const boundedBytes = (bytesMax: number) =>
   v.pipe(

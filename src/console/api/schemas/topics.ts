@@ -66,7 +66,8 @@ export const topicDetails = v.object({
 })
 export type TopicDetails = Shape<typeof topicDetails>
 
-const settingValue = v.union([text(), v.number(), v.boolean()])
+/** Kafka's strings end at 32,767 bytes, and a character of a JavaScript string takes up to three. */
+const settingValue = v.union([text(0, 10_000), v.number(), v.boolean()])
 
 export const listTopics = endpoint({
   method: 'GET',

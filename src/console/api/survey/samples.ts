@@ -21,6 +21,6 @@ export async function currentSamples (survey: Survey, names: readonly SeriesName
   if (history === undefined) return () => null
   const values = new Map(history.series.map(({ name, key, values }) => [`${name} ${key}`, values.at(-1)]))
   // A series begins with its first value above 0.
-  const absent = history.omitted === 0 && history.incomplete.length === 0 ? 0 : null
+  const absent = history.incomplete.length === 0 ? 0 : null
   return (name, key) => values.get(`${name} ${key}`) ?? absent
 }

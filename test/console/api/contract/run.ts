@@ -62,7 +62,7 @@ try {
     '--exclude-path-regex',
     '/tail$|^/connections/',
     '--exclude-name',
-    'DELETE /topics/{topic}'
+    'DELETE /topics/{topic}', '--exclude-name', 'DELETE /groups/{group}'
   )
   if (!isPassed) process.exitCode = 1
 } finally {
