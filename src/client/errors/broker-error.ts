@@ -39,7 +39,7 @@ export interface MissingRight {
   readonly resourceName: string
 }
 
-/** Returns the right that the code denies, with a text such as `topic "orders"`, or undefined if it is none of these. */
+/** Returns the right that the code denies, if it is one of these, with a text such as `topic "orders"`. */
 function deniedRight (errorCode: number, needs: Needs): [right: MissingRight, resource: string] | undefined {
   const named = (resourceType: string, word: string, right: Right | undefined, prefix = '') =>
     right && [

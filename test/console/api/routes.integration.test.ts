@@ -117,6 +117,10 @@ t.test('a search covers each offset once, in either order', async t => {
   const topic = await ok('GET /topics/many')
   t.match(topic, { messages: 3000, bytes: Number, partitions: { length: 3 } })
   t.match(topic.settings.find(({ name }: any) => name === 'retention.ms'), { value: '604800000', source: 'topic' })
+  await until(async () => {
+    await ok('POST /topics/curl/messages', 'more')
+    return (await ok('GET /topics/curl')).inRate > 0
+  })
   const first = await ok('GET /topics?limit=1')
   t.match(await ok(`GET /topics?cursor=${first.cursor}`), { items: [{ name: 'many' }], cursor: null, total: 2 })
 })

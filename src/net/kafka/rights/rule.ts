@@ -80,14 +80,16 @@ export function amended<Name extends ApiName> (
   }
 }
 
-/** Removes the rows that the client may not see from the response's list `key`. */
+/** Removes the rows that the client may not see from the response's list `key`. An error response may lack the list. */
 export function listing<Name extends ApiName, Key extends keyof Response<Name>> (
   key: Key,
   isShown: Condition<Element<Response<Name>, Key>>
 ): Rule<Name> {
   return amended<Name>((response, exchange, context) => ({
     ...response,
-    [key]: (response[key] as Array<Element<Response<Name>, Key>>).filter(row => isShown(exchange, row, context))
+    [key]: (response[key] as Array<Element<Response<Name>, Key>> | undefined)?.filter(row =>
+      isShown(exchange, row, context)
+    )
   }))
 }
 

@@ -62,7 +62,9 @@ try {
     '--exclude-path-regex',
     '/tail$|^/connections/',
     '--exclude-name',
-    'DELETE /topics/{topic}', '--exclude-name', 'DELETE /groups/{group}'
+    'DELETE /topics/{topic}',
+    '--exclude-name',
+    'DELETE /groups/{group}'
   )
   if (!isPassed) process.exitCode = 1
 } finally {
