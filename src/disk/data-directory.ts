@@ -35,6 +35,7 @@ const clusterFormatVersion = 2
  */
 const journalFormatVersion = 3
 const reserveBytes = 16 << 20
+const reservePieceBytes = 1 << 20
 /**
  * The free space below which a start releases the reserve. A start needs less than this to write the `running` file,
  * vote, and begin leading the metadata.
@@ -202,13 +203,14 @@ export class DataDirectory {
    */
   async fillReserve (): Promise<boolean> {
     const path = join(this.metaFolder, 'reserve')
-    const piece = new Uint8Array(1 << 20).fill(1)
     const size = (await this.#disk.stat(path))?.size ?? 0
     // A killed process or a full disk may have left a partial piece, which is written again.
-    const present = size - size % piece.length
+    const present = size - size % reservePieceBytes
     if (present >= reserveBytes) return true
     const wanted = Math.min(reserveBytes, (present + await this.#disk.freeBytes(this.path)) / 4)
-    if (wanted < present + piece.length) return false
+    if (wanted < present + reservePieceBytes) return false
+    // Most calls end above. An idle thread rarely collects garbage, so a buffer for each call would pile up.
+    const piece = new Uint8Array(reservePieceBytes).fill(1)
     const file = await this.#disk.open(path, 'write')
     try {
       for (let at = present; at + piece.length <= wanted; at += piece.length) await writeAt(file, [piece], at, false)
