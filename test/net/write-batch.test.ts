@@ -111,15 +111,17 @@ t.test('a connection that may move has nothing left in the batch', { skip }, asy
 })
 
 t.test('a full socket blocks nothing, and gets the rest through Node', { skip }, async t => {
-  const { turn, connections, received } = await setUp(t, 1)
+  const { turn, connections, sent, received } = await setUp(t, 1)
   let expected = ''
-  for (let number = 0, extra = 3; extra > 0; number++) {
-    const text = `${number} `.padEnd(7001, '.')
+  while (connections[0]!.isFlushed) {
+    const text = `${expected.length} `.padEnd(7001, '.')
     turn(connection => send(connection, text))
     expected += text
-    if (!connections[0]!.isFlushed) extra--
   }
-  t.ok((await received())[0] === expected)
+  const calls = sent.length
+  turn(connection => send(connection, 'last'))
+  t.equal(sent.length, calls, 'a later write queues behind the rest')
+  t.ok((await received())[0] === `${expected}last`)
 })
 
 t.test('sends that are cut anywhere lose and repeat no byte', { skip }, async t => {
