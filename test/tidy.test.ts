@@ -33,6 +33,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   monitor: ['base', 'disk'],
   client: ['base', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'client'],
+  // The page runs in a browser. Of the rest it knows only `pageMayImport`.
+  ui: [],
   console: ['base', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
@@ -48,6 +50,11 @@ const remoteOffsets = {
   path: 'src/net/http/partition-ranges.ts',
   imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
 }
+
+/** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
+const pageMayImport = (path: string, isType: boolean): boolean =>
+  path === 'src/console/api/schemas/endpoint.ts' ||
+  (isType && (path.startsWith('src/console/api/schemas/') || path === 'src/base/metrics/series.ts'))
 
 const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']
 /** All that a protocol may import of src/runtime. None of it can send a message: that takes the gateway. */
@@ -103,6 +110,10 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   '@hono/node-server': ['src/console/server.ts'],
   hono: ['src/console/'],
   yaml: ['src/base/config/config-file.ts'],
+  preact: ['src/ui/'],
+  'preact-iso': ['src/ui/main.tsx', 'src/ui/frame.tsx', 'src/ui/data/address.ts'],
+  '@tanstack/virtual-core': ['src/ui/components/table.tsx'],
+  uplot: ['src/ui/components/plot.tsx'],
   commander: ['src/cli/'],
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
@@ -120,6 +131,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/'
   ],
   'node:fs/promises': [
+    'src/console/ui-files.ts',
     'src/discovery/etcd-access.ts',
     'src/monitor/post.ts',
     'src/broker/read-security-files.ts',
@@ -168,7 +180,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
 }
 /** The same for what needs no import. */
 const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
-  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts']],
+  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/data/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
   [/\bAtomics\.\w/, ['src/runtime/']]
 ]
@@ -179,6 +191,7 @@ const entries = [
   'src/jobs/index.ts',
   'src/cli/main.ts',
   'src/console/main.ts',
+  'src/ui/main.tsx',
   'src/broker/reactor.ts',
   'src/broker/scan-job.ts',
   'src/broker/cleaner-job.ts',
@@ -190,7 +203,7 @@ const testSupport: ReadonlySet<string> = new Set<string>([])
 
 const linesMax = 700
 const columnsMax = 120
-const sources = globSync('src/**/*.ts').map(path => path.replaceAll('\\', '/')).sort()
+const sources = globSync('src/**/*.{ts,tsx}').map(path => path.replaceAll('\\', '/')).sort()
 const text = new Map(sources.map(path => [path, readFileSync(path, 'utf8')]))
 
 interface Import {
@@ -235,7 +248,7 @@ t.test('every import follows the table', async t => {
   t.ok(sources.length > 10)
   for (const path of sources) {
     const folder = folderOf(path)
-    for (const { line, target } of importsOf(path)) {
+    for (const { line, target, isType } of importsOf(path)) {
       if (!target.startsWith('.')) continue
       const found = resolved(path, target)
       if (!existsSync(found)) t.fail(`${path}:${line} imports ${target}, which is not there (imports end with .ts)`)
@@ -243,6 +256,7 @@ t.test('every import follows the table', async t => {
       const to = folderOf(found)
       const allowed = to === folder || (to !== undefined && mayImport[folder]?.includes(to)) ||
         (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
+        (folder === 'ui' && pageMayImport(found, isType)) ||
         (folder === 'discovery' && messageFile.test(found)) ||
         (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {
@@ -282,7 +296,7 @@ t.test('protocols reach the actors only through the gateway', async t => {
 
 t.test('every package and builtin stays in its home', async t => {
   const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as Record<
-    'dependencies' | 'peerDependencies',
+    'dependencies' | 'peerDependencies' | 'devDependencies',
     Record<string, string>
   >
   const dependencies = { ...manifest.dependencies, ...manifest.peerDependencies }
@@ -295,7 +309,10 @@ t.test('every package and builtin stays in its home', async t => {
       if (isBuiltin(target) && !target.startsWith('node:')) {
         t.fail(`${path}:${line} imports ${target}; write node:${target}`)
       }
-      if (!isBuiltin(target) && dependencies[name] === undefined) {
+      // The page's packages are bundled, so users do not install them.
+      const isPage = folderOf(path) === 'ui'
+      if (isPage && isBuiltin(target)) t.fail(`${path}:${line} imports ${target}, which no browser has`)
+      if (!isBuiltin(target) && (isPage ? manifest.devDependencies : dependencies)[name] === undefined) {
         t.fail(`${path}:${line} imports ${name}, which is no dependency of package.json`)
       }
       const places = homes[name]

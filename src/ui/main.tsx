@@ -1,2 +1,22 @@
 /** The entry of the console's page. */
-export {}
+import { render, type VNode } from 'preact'
+import { LocationProvider } from 'preact-iso/router'
+import { guardText } from './components/text-guard.ts'
+import { restoreTheme } from './components/theme.tsx'
+import { watchDocument } from './data/polling.ts'
+import { loginsOffered } from './data/request.ts'
+import { useStore } from './data/store.ts'
+import { Frame } from './frame.tsx'
+import { Login } from './screens/login.tsx'
+
+function Console (): VNode {
+  const offered = useStore(loginsOffered)
+  return <LocationProvider scope='/ui'>
+    {offered === undefined ? <Frame /> : <Login offered={offered} />}
+  </LocationProvider>
+}
+
+guardText()
+restoreTheme()
+watchDocument()
+render(<Console />, document.getElementById('console')!)

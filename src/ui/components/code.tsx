@@ -1,0 +1,34 @@
+/** Blocks of text that can be copied: commands, errors and message bodies. */
+import type { VNode } from 'preact'
+import { useRef, useState } from 'preact/hooks'
+import { curlLogin, useMe } from '../data/me.ts'
+import { type Call, curl } from '../text/command.ts'
+import { Button, type Parent, type Tone } from './basics.tsx'
+
+/** `children` are a decorated or shortened form of `text`. */
+export function Code ({ label, text, tone, children }: Parent & { label: string, text: string, tone?: Tone }): VNode {
+  const block = useRef<HTMLPreElement>(null)
+  const [copied, setCopied] = useState<string>()
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(text)
+    } catch {
+      // Browsers offer the clipboard only to HTTPS and loopback origins.
+      const field = Object.assign(document.createElement('textarea'), { value: text, className: 'unseen' })
+      block.current!.append(field)
+      field.select()
+      document.execCommand('copy')
+      field.remove()
+    }
+    setCopied(text)
+  }
+  return <div class={`code ${tone ?? ''}`}>
+    <pre ref={block} tabIndex={0} role='group' aria-label={label}>{children ?? text}</pre>
+    <Button kind='quiet' icon={copied === text ? 'check' : 'copy'} label={`Copy: ${label}`} onClick={copy} />
+  </div>
+}
+
+export function Command ({ call }: { call: Call }): VNode {
+  const me = useMe()
+  return <Code label='Command' text={curl(call, location.origin, curlLogin(me))} />
+}

@@ -1,0 +1,73 @@
+/**
+ * Modal dialogs. Those of actions live at the root of the page, so they stay open when a refresh removes the row that
+ * opened them.
+ */
+import type { VNode } from 'preact'
+import { useId, useLayoutEffect, useRef } from 'preact/hooks'
+import { Store, useStore } from '../data/store.ts'
+import { Button, type Parent, type Tone } from './basics.tsx'
+import { Icon } from './icon.tsx'
+
+const current = new Store<VNode | undefined>(undefined)
+const toast = new Store<{ text: string, tone: Tone } | undefined>(undefined)
+const toastMs = 6000
+let toastTimer: ReturnType<typeof setTimeout> | undefined
+
+export function openDialog (dialog: VNode): void {
+  current.set(dialog)
+}
+
+export function closeDialog (): void {
+  current.set(undefined)
+}
+
+/** Reports the outcome of an action. */
+export function announce (text: string, tone: Tone = 'good'): void {
+  toast.set({ text, tone })
+  clearTimeout(toastTimer)
+  toastTimer = setTimeout(() => toast.set(undefined), toastMs)
+}
+
+export function Overlays (): VNode {
+  const shown = useStore(toast)
+  return <>
+    {useStore(current)}
+    <div class='toasts' role='status'>
+      {shown && <p class={shown.tone}>
+        <Icon name={shown.tone} />
+        {shown.text}
+      </p>}
+    </div>
+  </>
+}
+
+/** A drawer slides in from the side and shows the details of a row. */
+export function Dialog (
+  { title, kind, onClose = closeDialog, children }: Parent & {
+    title: string
+    kind?: 'drawer' | 'wide' | undefined
+    onClose?: () => void
+  }
+): VNode {
+  const element = useRef<HTMLDialogElement>(null)
+  const id = useId()
+  useLayoutEffect(() => {
+    const dialog = element.current!
+    const opener = document.activeElement as HTMLElement | null
+    dialog.showModal()
+    dialog.querySelector<HTMLElement>('input, select, textarea')?.focus()
+    return () => queueMicrotask(() => opener?.focus({ preventScroll: true }))
+  }, [])
+  return <dialog
+    ref={element}
+    class={kind}
+    aria-labelledby={id}
+    onClose={onClose}
+    onMouseDown={event => kind === 'drawer' && event.target === element.current && onClose()}>
+    <header>
+      <h2 id={id}>{title}</h2>
+      <Button kind='quiet' icon='close' label='Close' onClick={onClose} />
+    </header>
+    {children}
+  </dialog>
+}

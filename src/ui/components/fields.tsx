@@ -1,0 +1,111 @@
+/** Form fields. The browser holds their values, so a refresh of the page's data never disturbs typing. */
+import type { ComponentChildren, InputHTMLAttributes, VNode } from 'preact'
+import { useId, useState } from 'preact/hooks'
+import { useAddress } from '../data/address.ts'
+import type { Parent } from './basics.tsx'
+
+/** The values of a form by field name. Empty fields are left out. */
+export type Values = Readonly<Record<string, string | undefined>>
+
+export function valuesOf (form: HTMLFormElement, submitter?: HTMLElement | null): Values {
+  return Object.fromEntries([...new FormData(form, submitter)].filter(([, value]) => value !== '')) as Values
+}
+
+export const numberOf = (value: string | undefined): number | undefined =>
+  value === undefined ? undefined : Number(value)
+
+interface FieldProps {
+  readonly name: string
+  readonly label: string
+  readonly hint?: ComponentChildren
+  readonly initial?: string | number | undefined
+}
+
+interface Control {
+  readonly id: string
+  readonly name: string
+  readonly 'aria-describedby': string | undefined
+}
+
+function Field ({ name, label, hint, control }: FieldProps & { control: (props: Control) => VNode }): VNode {
+  const id = useId()
+  return <div class='field'>
+    <label for={id}>{label}</label>
+    {control({ id, name, 'aria-describedby': hint ? `${id}-hint` : undefined })}
+    {hint && <small id={`${id}-hint`}>{hint}</small>}
+  </div>
+}
+
+type InputProps = FieldProps & {
+  readonly type?: 'text' | 'number' | 'password' | 'datetime-local'
+  readonly required?: boolean
+  readonly placeholder?: string
+  readonly pattern?: string
+  readonly min?: number
+  readonly step?: number | 'any'
+  readonly autocomplete?: string
+  readonly autofocus?: boolean
+}
+
+export function Input ({ name, label, hint, initial, ...rest }: InputProps): VNode {
+  const attributes = {
+    autocomplete: 'off',
+    spellcheck: false,
+    autocapitalize: 'off',
+    defaultValue: initial,
+    ...rest
+  } as InputHTMLAttributes<HTMLInputElement>
+  return <Field name={name} label={label} hint={hint} control={control => <input {...attributes} {...control} />} />
+}
+
+export function TextArea (props: FieldProps & { rows?: number, placeholder?: string }): VNode {
+  const { rows = 6, placeholder, initial } = props
+  return <Field
+    {...props}
+    control={control =>
+      <textarea {...control} rows={rows} placeholder={placeholder} spellcheck={false} defaultValue={initial} />} />
+}
+
+/** `options` are values, or pairs of a value and its label. */
+export function Select (props: FieldProps & { options: ReadonlyArray<string | readonly [string, string]> }): VNode {
+  const options = props.options.map(option => typeof option === 'string' ? [option, option] : option)
+  const [value, setValue] = useState(String(props.initial ?? options[0]?.[0]))
+  return <Field
+    {...props}
+    control={control =>
+      <select
+        {...control}
+        value={value}
+        onInput={event => setValue(event.currentTarget.value)}
+        onChange={event => setValue(event.currentTarget.value)}>
+        {options.map(([value, label]) => <option key={value} value={value}>{label}</option>)}
+      </select>} />
+}
+
+export function Checkbox ({ name, label, initial = false }: { name: string, label: string, initial?: boolean }): VNode {
+  return <label class='check'>
+    <input type='checkbox' name={name} defaultChecked={initial} />
+    {label}
+  </label>
+}
+
+/** Puts fields side by side where there is space. */
+export function Row ({ children }: Parent): VNode {
+  return <div class='fields'>{children}</div>
+}
+
+/** A form whose values become the query of the address. `onSubmit` also runs if they have not changed. */
+export function AddressForm ({ onSubmit, children }: Parent & { onSubmit?: () => void }): VNode {
+  const { replace } = useAddress()
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault()
+    replace(valuesOf(event.target as HTMLFormElement, event.submitter))
+    onSubmit?.()
+  }
+  return <form class='search' onSubmit={submit}>{children}</form>
+}
+
+/** Converts the value of a `datetime-local` field, which is in the browser's zone. */
+export function momentOf (value: string | undefined): string | undefined {
+  return value === undefined ? undefined : new Date(value).toJSON() ?? value
+}

@@ -1,0 +1,78 @@
+/** Plots of the samples that the brokers keep. One request serves all plots of a screen. */
+import type { VNode } from 'preact'
+import type { SeriesName } from '../../base/metrics/series.ts'
+import { useAddress } from '../data/address.ts'
+import { api, type Result } from '../data/api.ts'
+import { usePolled } from '../data/polling.ts'
+import type { Known } from '../text/format.ts'
+import { Card, Segments } from './basics.tsx'
+import { Loaded } from './page.tsx'
+import { type Line, Plot } from './plot.tsx'
+
+export interface PlotSpec {
+  readonly title: string
+  readonly format: (value: Known) => string
+  /** The label of each series. That of a thread gets the thread's index. */
+  readonly lines: Readonly<Partial<Record<SeriesName, string>>>
+}
+
+type Samples = Result<'GET /history'>
+
+const ranges = { recent: '15 min', hour: '1 hour', day: '24 hours' }
+const recentMs = 15 * 60_000
+
+/** `subject` is the name of a topic, group or tube. */
+export function History (
+  { plots, subject, broker }: { plots: readonly PlotSpec[], subject?: string, broker?: number }
+): VNode {
+  const { query, change } = useAddress()
+  const range = query.range === 'hour' || query.range === 'day' ? query.range : 'recent'
+  const series = plots.flatMap(plot => Object.keys(plot.lines) as SeriesName[])
+  const history = usePolled(
+    api('GET /history', { query: { series, key: subject, broker, range: range === 'day' ? 'day' : 'hour' } })
+  )
+  return <Card
+    title='History'
+    actions={<Segments label='Range' options={ranges} value={range} onChange={range => change({ range })} />}>
+    <Loaded from={history}>
+      {samples => {
+        const start = startOf(samples, range === 'recent' ? recentMs : Infinity)
+        if (samples.times.length - start < 2) {
+          return <p class='no-samples'>
+            No samples yet. Brokers take one every 10 seconds, and keep one of every 5 minutes for a day.
+          </p>
+        }
+        return <div class={`plots of-${plots.length}`}>
+          {plots.map(plot =>
+            <Plot
+              key={plot.title}
+              label={plot.title}
+              format={plot.format}
+              timesMs={samples.times.slice(start)}
+              lines={linesOf(plot, samples, start)} />
+          )}
+        </div>
+      }}
+    </Loaded>
+  </Card>
+}
+
+/** The plots begin with the first sample, so that those of a young cluster are not mostly empty. */
+function startOf ({ times, series }: Samples, spanMs: number): number {
+  const start = times.findIndex((ms, index) =>
+    ms >= times.at(-1)! - spanMs && (series.length === 0 || series.some(({ values }) => values[index] !== null))
+  )
+  return start < 0 ? times.length : start
+}
+
+function linesOf (plot: PlotSpec, { times, series }: Samples, start: number): Line[] {
+  return Object.entries(plot.lines).flatMap(([name, label]) => {
+    const found = series.filter(one => one.name === name)
+    // Brokers record a series only from its first value above 0.
+    if (found.length === 0) return [{ label, values: times.slice(start).map(() => null) }]
+    return found.map(({ key, values }) => ({
+      label: name.startsWith('thread.') ? `${label} ${key}` : label,
+      values: values.slice(start)
+    }))
+  })
+}

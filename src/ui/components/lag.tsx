@@ -1,0 +1,25 @@
+/** The columns that show a lag, wherever topics or groups are listed. */
+import { count, type Known, seconds } from '../text/format.ts'
+import type { Tone } from './basics.tsx'
+import { type Column, numberColumn } from './table.tsx'
+
+interface Lagging {
+  readonly lag: Known
+  readonly lagSeconds: Known
+}
+
+/** A consumer that keeps up is a few commit intervals behind at most. */
+export function lagTone ({ lagSeconds }: Lagging): Tone | undefined {
+  return (lagSeconds ?? 0) >= 900 ? 'bad' : (lagSeconds ?? 0) >= 60 ? 'warning' : undefined
+}
+
+export function lagColumns<Row extends Lagging> (): Array<Column<Row>> {
+  const cell = (row: Row, text: string) => <span class={lagTone(row) ? `toned ${lagTone(row)}` : ''}>{text}</span>
+  return [
+    numberColumn<Row>('Lag', row => row.lag, { width: 100, cell: row => cell(row, count(row.lag)) }),
+    numberColumn<Row>('Behind by', row => row.lagSeconds, {
+      width: 124,
+      cell: row => cell(row, seconds(row.lagSeconds))
+    })
+  ]
+}

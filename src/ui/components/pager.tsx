@@ -1,0 +1,15 @@
+/** Turns the pages of a list that is too long to load whole. */
+import type { VNode } from 'preact'
+import { useAddress } from '../data/address.ts'
+
+/** `cursor` continues the page in view. The browser's history leads to earlier pages. */
+export function Pager ({ cursor }: { cursor: string | null }): VNode | null {
+  const { query, hrefWith } = useAddress()
+  if (cursor === null && query.cursor === undefined) return null
+  return <footer>
+    {query.cursor === undefined
+      ? <span>This is the first page.</span>
+      : <a class='button' href={hrefWith({ cursor: undefined })}>First page</a>}
+    {cursor !== null && <a class='button' href={hrefWith({ cursor })}>Next page</a>}
+  </footer>
+}

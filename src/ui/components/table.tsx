@@ -1,0 +1,169 @@
+/** A sortable table. A long one renders only the rows in view, so its cost does not grow with the cluster. */
+import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } from '@tanstack/virtual-core'
+import type { ComponentChildren, RefObject, VNode } from 'preact'
+import { useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
+import { useAddress } from '../data/address.ts'
+import { count, type Known } from '../text/format.ts'
+import { Empty } from './basics.tsx'
+import { Icon } from './icon.tsx'
+
+export interface Column<Row> {
+  readonly title: string
+  /** The value that sorts the column. Without `cell`, it is also what the column shows. */
+  readonly value?: (row: Row) => string | Known
+  readonly cell?: (row: Row) => ComponentChildren
+  /** The width in pixels. Columns without one share the remaining space. */
+  readonly width?: number
+  readonly isNumber?: boolean
+  /** A phone leaves the column out. */
+  readonly isMinor?: boolean
+}
+
+export function numberColumn<Row> (
+  title: string,
+  value: (row: Row) => Known,
+  { format = count, ...rest }: Partial<Column<Row>> & { format?: (value: Known) => string } = {}
+): Column<Row> {
+  return { title, value, cell: row => format(value(row)), width: 112, isNumber: true, ...rest }
+}
+
+export function actionsColumn<Row> (width: number, cell: (row: Row) => ComponentChildren): Column<Row> {
+  return { title: 'Actions', width, isNumber: true, cell: row => <span class='row-actions'>{cell(row)}</span> }
+}
+
+export interface TableProps<Row> {
+  readonly label: string
+  readonly rows: readonly Row[]
+  readonly columns: ReadonlyArray<Column<Row> | false>
+  readonly keyOf: (row: Row) => string | number
+  /** The title of the column that sorts at first, after a minus for descending order. */
+  readonly sort?: string
+  /** The text that the address's `filter` parameter searches. */
+  readonly textOf?: (row: Row) => string
+  readonly empty?: ComponentChildren
+}
+
+/** The style sheet gives every row this height. */
+const rowPixels = 44
+/** A table up to this length is rendered whole, so that the browser's search and screen readers see all of it. */
+const wholeRowsMax = 100
+const flexiblePixelsMin = 150
+const collator = new Intl.Collator('en', { numeric: true })
+
+export function Table<Row> (props: TableProps<Row>): VNode {
+  const { label, keyOf, textOf } = props
+  const columns = props.columns.filter(column => column !== false)
+  const [sort, setSort] = useState(props.sort ?? '')
+  const { query } = useAddress()
+  const filter = textOf === undefined ? '' : (query.filter ?? '').trim().toLowerCase()
+  const rows = useMemo(
+    () => sorted(props.rows.filter(row => filter === '' || textOf!(row).toLowerCase().includes(filter)), columns, sort),
+    [props.rows, filter, sort]
+  )
+  const scroller = useRef<HTMLDivElement>(null)
+  const [start, end] = useRowsInView(scroller, rows.length)
+  const pixelsOf = (shown: ReadonlyArray<Column<Row>>): string =>
+    `${shown.reduce((sum, column) => sum + (column.width ?? flexiblePixelsMin), 0)}px`
+  const spacer = (rowCount: number): VNode | false =>
+    rowCount > 0 && <tr aria-hidden='true' style={{ height: `${rowCount * rowPixels}px` }} />
+
+  if (props.rows.length === 0 && props.empty !== undefined) return <>{props.empty}</>
+  if (rows.length === 0 && filter !== '') {
+    return <Empty icon='search' title='Nothing matches the filter'>Shorten or clear it.</Empty>
+  }
+  return <div class='table' ref={scroller} tabIndex={0} role='group' aria-label={label}>
+    <table
+      aria-label={label}
+      aria-rowcount={rows.length + 1}
+      style={{ '--wide': pixelsOf(columns), '--narrow': pixelsOf(columns.filter(column => !column.isMinor)) }}>
+      <thead>
+        <tr>{columns.map(column => <Heading key={column.title} column={column} sort={sort} onSort={setSort} />)}</tr>
+      </thead>
+      <tbody>
+        {spacer(start)}
+        {rows.slice(start, end).map((row, index) =>
+          <tr key={keyOf(row)} aria-rowindex={start + index + 2}>
+            {columns.map(column => {
+              const content = column.cell === undefined ? column.value?.(row) : column.cell(row)
+              const title = typeof content === 'string' && content.length > 20 ? content : undefined
+              return <td key={column.title} class={classOf(column)} title={title}>{content}</td>
+            })}
+          </tr>
+        )}
+        {spacer(rows.length - end)}
+      </tbody>
+    </table>
+  </div>
+}
+
+/** The search box for the tables that have `textOf`. */
+export function Filter ({ label }: { label: string }): VNode {
+  const { query, change } = useAddress()
+  return <label class='filter'>
+    <Icon name='search' />
+    <input
+      type='search'
+      aria-label={label}
+      placeholder={label}
+      value={query.filter ?? ''}
+      onInput={event => change({ filter: event.currentTarget.value || undefined })} />
+  </label>
+}
+
+function Heading<Row> (
+  { column, sort, onSort }: { column: Column<Row>, sort: string, onSort: (sort: string) => void }
+): VNode {
+  const { title } = column
+  const order = sort === title ? 'ascending' : sort === `-${title}` ? 'descending' : undefined
+  const descendsNext = order === undefined ? column.isNumber : order === 'ascending'
+  return <th
+    scope='col'
+    class={classOf(column)}
+    aria-sort={order}
+    style={{ width: column.width && `${column.width}px` }}>
+    {column.value === undefined
+      ? <span class={title === 'Actions' ? 'unseen' : ''}>{title}</span>
+      : <button type='button' onClick={() => onSort(descendsNext ? `-${title}` : title)}>
+        {title}
+        {order && <Icon name={order === 'ascending' ? 'up' : 'down'} />}
+      </button>}
+  </th>
+}
+
+function classOf ({ isNumber, isMinor }: { isNumber?: boolean, isMinor?: boolean }): string {
+  return `${isNumber ? 'number' : ''} ${isMinor ? 'minor' : ''}`
+}
+
+function sorted<Row> (rows: Row[], columns: ReadonlyArray<Column<Row>>, sort: string): Row[] {
+  const value = columns.find(column => column.title === sort.replace(/^-/, ''))?.value
+  if (value === undefined) return rows
+  const sign = sort.startsWith('-') ? -1 : 1
+  return rows.map(row => ({ row, key: value(row) ?? -1 }))
+    .sort(({ key: a }, { key: b }) =>
+      sign * (typeof a === 'number' && typeof b === 'number' ? a - b : collator.compare(String(a), String(b)))
+    )
+    .map(({ row }) => row)
+}
+
+/** Returns the start and the exclusive end of the rows to render. */
+function useRowsInView (scroller: RefObject<HTMLDivElement | null>, rowCount: number): [number, number] {
+  const [, render] = useReducer<number, void>(renders => renders + 1, 0)
+  const options = {
+    count: rowCount,
+    enabled: rowCount > wholeRowsMax,
+    overscan: 12,
+    initialRect: { width: innerWidth, height: innerHeight },
+    estimateSize: () => rowPixels,
+    getScrollElement: () => scroller.current,
+    onChange: () => render(),
+    scrollToFn: elementScroll,
+    observeElementRect,
+    observeElementOffset
+  }
+  const [virtualizer] = useState(() => new Virtualizer<HTMLDivElement, HTMLElement>(options))
+  virtualizer.setOptions(options)
+  useLayoutEffect(() => virtualizer._didMount(), [])
+  useLayoutEffect(() => virtualizer._willUpdate())
+  const items = virtualizer.getVirtualItems()
+  return items.length === 0 ? [0, Math.min(rowCount, wholeRowsMax)] : [items[0]!.index, items.at(-1)!.index + 1]
+}

@@ -1,0 +1,126 @@
+/** The frame around every screen: the navigation, the caller's identity, and the choice of the screen by address. */
+import { Fragment, type VNode } from 'preact'
+import { useLocation } from 'preact-iso/router'
+import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Me } from '../console/api/schemas/clients.ts'
+import { nameOf } from '../console/api/schemas/endpoint.ts'
+import { Badge, Button, Empty } from './components/basics.tsx'
+import { Brand } from './components/brand.tsx'
+import { announce, closeDialog, Overlays } from './components/dialog.tsx'
+import { Icon } from './components/icon.tsx'
+import { Failure, Loaded, Page } from './components/page.tsx'
+import { ThemeButton } from './components/theme.tsx'
+import { api, link } from './data/api.ts'
+import { hasLogin, maySeeCluster, MeContext } from './data/me.ts'
+import { usePolled } from './data/polling.ts'
+import { Problem, send } from './data/request.ts'
+import { sections } from './screens/sections.tsx'
+
+export function Frame (): VNode {
+  const { path } = useLocation()
+  const me = usePolled(api('GET /me'), { isBackground: true })
+  const main = useRef<HTMLElement>(null)
+  // A change of tabs keeps the screen, with its scroll position.
+  const screen = path.split('/').slice(0, 4).join('/')
+  useLayoutEffect(() => {
+    scrollTo(0, 0)
+    main.current?.focus({ preventScroll: true })
+    return closeDialog
+  }, [screen])
+
+  // The screens wait for the identity, so that a browser without a login sends only one request.
+  if (me.data === undefined) {
+    return <main class='login'>
+      <Brand />
+      <h1 class='unseen'>RingMQ</h1>
+      <Loaded from={me}>{() => null}</Loaded>
+    </main>
+  }
+  return <MeContext.Provider value={me.data}>
+    <div class='frame'>
+      <a class='skip' href='#screen'>Skip to the content</a>
+      <Sidebar me={me.data} />
+      <main id='screen' ref={main} tabIndex={-1}>
+        <Screen key={screen} path={path} />
+      </main>
+    </div>
+    <Overlays />
+  </MeContext.Provider>
+}
+
+function Screen ({ path }: { path: string }): VNode {
+  const [error] = useErrorBoundary(error => console.error(error))
+  if (error !== undefined) {
+    return <Page title='This screen failed'>
+      <Failure problem={Problem.from(error)} />
+      <p>Reload the page. The brokers may have been upgraded.</p>
+    </Page>
+  }
+  const [name = '', first, second] = namesOf(path)
+  return sections.find(section => section.path === name)?.screen(first, second) ??
+    <Page title='Not found'>
+      <Empty icon='search' title='The console has no such page'>
+        Start from the <a href={link()}>overview</a>.
+      </Empty>
+    </Page>
+}
+
+function namesOf (path: string): string[] {
+  const segments = path.split('/').slice(2)
+  try {
+    return segments.map(nameOf)
+  } catch {
+    return segments
+  }
+}
+
+function Sidebar ({ me }: { me: Me }): VNode {
+  const { path } = useLocation()
+  const [isOpen, setOpen] = useState(false)
+  const alerts = usePolled(maySeeCluster(me) ? api('GET /alerts') : undefined, { isBackground: true })
+  const firing = alerts.data?.firing.filter(alert => alert.silencedBy === null) ?? []
+  const [current = ''] = namesOf(path)
+  const logOut = (): Promise<void> =>
+    send(api('POST /logout')).then(() => location.reload(), (error: Problem) => announce(error.message, 'bad'))
+  return <aside class={`sidebar ${isOpen ? 'open' : ''}`} aria-label='Console'>
+    <div class='top'>
+      <Brand />
+      <button
+        type='button'
+        class='button quiet'
+        aria-label='Menu'
+        aria-expanded={isOpen}
+        onClick={() => setOpen(!isOpen)}>
+        <Icon name={isOpen ? 'close' : 'menu'} />
+      </button>
+    </div>
+    <nav aria-label='Main'>
+      {sections.map(({ path, title, icon, heading }) =>
+        <Fragment key={path}>
+          {heading && <p>{heading}</p>}
+          <a
+            href={path === '' ? link() : link(path)}
+            aria-current={path === current ? 'page' : undefined}
+            onClick={() => setOpen(false)}>
+            <Icon name={icon} />
+            {title}
+            {path === 'alerts' && firing.length > 0 &&
+              <Badge tone={firing[0]!.severity === 'critical' ? 'bad' : 'warning'}>{firing.length}</Badge>}
+          </a>
+        </Fragment>
+      )}
+    </nav>
+    <footer>
+      <div>
+        <span class='who' title={me.principal}>{hasLogin(me) ? me.principal.replace(/^User:/, '') : 'No login'}</span>
+        <ThemeButton />
+        {me.hasCookie && <Button kind='quiet' icon='logout' label='Log out' onClick={logOut} />}
+      </div>
+      <div>
+        v{me.version}
+        <a href='/api/v1/openapi.json'>API</a>
+        <a href='/ui/assets/licenses.txt' target='_blank'>Licences</a>
+      </div>
+    </footer>
+  </aside>
+}

@@ -1,0 +1,26 @@
+/** Who may do what: users, ACLs, quotas, the explanation of a refusal, and the audit log. */
+import type { VNode } from 'preact'
+import { Notice } from '../../components/basics.tsx'
+import { Page, Tabs } from '../../components/page.tsx'
+import { link } from '../../data/api.ts'
+import { useMe } from '../../data/me.ts'
+import { Acls, Explain } from './acls.tsx'
+import { Audit } from './audit.tsx'
+import { Quotas } from './quotas.tsx'
+import { Users } from './users.tsx'
+
+const tabs = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', explain: 'Why refused?', audit: 'Audit' }
+
+export function Access ({ tab = 'users' }: { tab: string | undefined }): VNode {
+  return <Page title='Access'>
+    {useMe().mode === 'off' && <Notice tone='info' title='Security is off.'>
+      Users and ACLs protect nothing until it is on. <code>ringmq security init</code> sets it up.
+    </Notice>}
+    <Tabs tabs={tabs} current={tab} hrefOf={tab => link('access', tab)} />
+    {tab === 'users' && <Users />}
+    {tab === 'acls' && <Acls />}
+    {tab === 'quotas' && <Quotas />}
+    {tab === 'explain' && <Explain />}
+    {tab === 'audit' && <Audit />}
+  </Page>
+}

@@ -1,0 +1,69 @@
+/** The dialogs that drain, fill and remove a broker. */
+import type { VNode } from 'preact'
+import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
+import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { api, link } from '../../data/api.ts'
+import { count, plural } from '../../text/format.ts'
+
+export const moveColumns: ReadonlyArray<Column<Move>> = [
+  { title: 'Topic', value: move => move.topic },
+  { title: 'Partition', width: 84, value: move => move.partition },
+  { title: 'From brokers', width: 120, value: move => move.from.join(', ') },
+  { title: 'To brokers', width: 120, value: move => move.to.join(', ') }
+]
+
+export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Broker }): VNode {
+  const plan = (route: 'POST /brokers/:id/drain' | 'POST /brokers/:id/fill', verb: string, effect: string): VNode =>
+    <Action
+      title={`${verb} broker ${id}`}
+      submit={verb}
+      needs={onCluster('Alter')}
+      call={() => api(route, { id, body: {} })}
+      preview={() => api(route, { id, body: { dryRun: true } })}
+      showPreview={({ moves }) =>
+        <Table
+          label='Planned moves'
+          rows={moves}
+          keyOf={move => `${move.topic} ${move.partition}`}
+          columns={moveColumns}
+          empty={<p>Nothing needs to move.</p>} />}
+      done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
+      <p>{effect} Clients keep working meanwhile.</p>
+    </Action>
+  const undrain = <Action
+    title={`Stop draining broker ${id}`}
+    submit='Stop draining'
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /brokers/:id/drain', { id })}
+    done={() => 'The broker takes replicas again.'}>
+    <p>The broker takes replicas again. Those that have moved stay where they are until you fill it.</p>
+  </Action>
+  const remove = <Action
+    title={`Remove broker ${id}`}
+    submit='Remove'
+    isDestructive
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /brokers/:id', { id })}
+    done={() => `Removed broker ${id}.`}
+    next={() => link('brokers')}>
+    <p>The cluster forgets the broker, which must be drained and stopped. It has {count(replicas)} replicas.</p>
+  </Action>
+  return <>
+    {state === 'up' &&
+      <Opener dialog={plan('POST /brokers/:id/fill', 'Fill', 'A fair share of the replicas moves to this broker.')}>
+        Fill
+      </Opener>}
+    {state === 'draining'
+      ? <Opener dialog={undrain}>Stop draining</Opener>
+      : <Opener
+        dialog={plan(
+          'POST /brokers/:id/drain',
+          'Drain',
+          'All replicas move to other brokers, so that this one can be removed.'
+        )}>
+        Drain
+      </Opener>}
+    {state !== 'up' && <Opener kind='danger' icon='trash' dialog={remove}>Remove</Opener>}
+  </>
+}

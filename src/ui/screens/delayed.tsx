@@ -1,0 +1,195 @@
+/** Delayed messages: the topics that have some, their due times, and the history of one message. */
+import type { VNode } from 'preact'
+import type { DelayedMessage, DelayedTotals } from '../../console/api/schemas/pending.ts'
+import { Action, onTopic, Opener } from '../components/action.tsx'
+import { Badge, Card, Empty, Facts, Time } from '../components/basics.tsx'
+import { Dialog } from '../components/dialog.tsx'
+import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
+import { History } from '../components/history.tsx'
+import { Loaded, Page } from '../components/page.tsx'
+import { Pager } from '../components/pager.tsx'
+import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
+import { useAddress } from '../data/address.ts'
+import { api, link } from '../data/api.ts'
+import { useList, usePolled } from '../data/polling.ts'
+import { bytes, count, dateTime, duration, sentence } from '../text/format.ts'
+import { delayedPlots } from './plots.ts'
+
+const noneWaiting = <Empty icon='clock' title='No message is waiting'>
+  A delayed message stays hidden until it is due. To send one, choose “Produce message” on a topic's page and fill in a
+  delay.
+</Empty>
+
+export function DelayedTopics (): VNode {
+  const totals = useList(api('GET /delayed'))
+  return <Page title='Delayed messages' about='Open a topic to cancel or reschedule its messages.'>
+    <Card>
+      <Loaded from={totals}>
+        {({ items }) =>
+          <Table<DelayedTotals>
+            label='Topics with delayed messages'
+            rows={items}
+            keyOf={row => row.topic}
+            sort='Topic'
+            empty={noneWaiting}
+            columns={[
+              {
+                title: 'Topic',
+                value: row => row.topic,
+                cell: ({ topic }) => <a href={link('topics', topic, 'delayed')}>{topic}</a>
+              },
+              numberColumn('Waiting', row => row.pending, { width: 92 }),
+              numberColumn('Size', row => row.pendingBytes, { format: bytes, isMinor: true }),
+              numberColumn('Delivered', row => row.delivered, { isMinor: true }),
+              numberColumn('Cancelled', row => row.cancelled, { isMinor: true }),
+              numberColumn('Next due', row => row.nextDueMs, {
+                width: 140,
+                isMinor: true,
+                cell: row => <Time ms={row.nextDueMs} />
+              }),
+              numberColumn('Lateness', row => row.lateMs, {
+                width: 120,
+                cell: ({ lateMs }) =>
+                  lateMs >= 1000
+                    ? <Badge tone='bad'>{duration(lateMs)} late</Badge>
+                    : <Badge tone='good'>On time</Badge>
+              })
+            ]} />}
+      </Loaded>
+    </Card>
+    <History plots={delayedPlots} />
+  </Page>
+}
+
+export function DelayedMessages ({ topic }: { topic: string }): VNode {
+  const { query, hrefWith } = useAddress()
+  const list = usePolled(api('GET /topics/:topic/delayed', { topic, query: { cursor: query.cursor } }))
+  const totals = list.data?.totals
+  return <Card
+    title='Delayed messages'
+    hint={totals &&
+      `${count(totals.pending)} waiting${
+        totals.lateMs >= 1000 ? `; the next is ${duration(totals.lateMs)} late` : ''
+      }.`}>
+    <AddressForm>
+      <Row>
+        <Input name='id' label='Message id' placeholder='An id, or own: and an idempotency key' required />
+        <div class='actions'>
+          <button type='submit' class='button'>Show history</button>
+        </div>
+      </Row>
+    </AddressForm>
+    <Loaded from={list}>
+      {({ items, cursor }) =>
+        <>
+          <Table<DelayedMessage>
+            label='Delayed messages'
+            rows={items}
+            keyOf={message => message.id!}
+            empty={noneWaiting}
+            columns={[
+              {
+                title: 'Id',
+                cell: ({ id }) =>
+                  <a href={hrefWith({ id })}>
+                    <code>{id}</code>
+                  </a>
+              },
+              { title: 'Idempotency key', isMinor: true, value: message => message.ownId ?? '' },
+              {
+                title: 'Due',
+                width: 140,
+                value: message => message.dueMs,
+                cell: message => <Time ms={message.dueMs} />
+              },
+              { title: 'Due at', width: 170, isMinor: true, cell: message => dateTime(message.dueMs) },
+              numberColumn('Size', message => message.bytes, { width: 88, format: bytes, isMinor: true }),
+              actionsColumn(196, message => <Actions topic={topic} message={message} />)
+            ]} />
+          <Pager cursor={cursor} />
+        </>}
+    </Loaded>
+    {query.id !== undefined && <Drawer topic={topic} id={query.id} />}
+  </Card>
+}
+
+function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
+  const { change } = useAddress()
+  const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id }))
+  return <Dialog kind='drawer' title={`Delayed message ${id}`} onClose={() => change({ id: undefined })}>
+    <div class='body'>
+      <Loaded from={details}>
+        {({ state, partition, dueMs, ownId, deliveredOffset, history, ...message }) =>
+          <>
+            <Facts
+              facts={{
+                State: <Badge tone={state === 'waiting' ? 'info' : state === 'delivered' ? 'good' : undefined}>
+                  {state}
+                </Badge>,
+                Partition: partition,
+                'Due at': dueMs !== null && dateTime(dueMs),
+                Size: bytes(message.bytes),
+                'Idempotency key': ownId,
+                'Delivered at': deliveredOffset !== null &&
+                  <a href={`${link('topics', topic)}?message=${partition}-${deliveredOffset}`}>
+                    Offset {deliveredOffset}
+                  </a>
+              }} />
+            <div class='part'>
+              <h3>History</h3>
+              <ol class='steps'>{history.map((step, index) => <li key={index}>{sentence(step)}</li>)}</ol>
+            </div>
+          </>}
+      </Loaded>
+    </div>
+    {details.data?.state === 'waiting' && <footer>
+      <Actions topic={topic} message={details.data} />
+    </footer>}
+  </Dialog>
+}
+
+function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
+  const id = message.id!
+  const facts = <Facts
+    facts={{ Id: id, Topic: topic, 'Due at': dateTime(message.dueMs), 'Idempotency key': message.ownId }} />
+  const reschedule = <Action
+    title='Reschedule the message'
+    submit='Reschedule'
+    needs={onTopic('Write', topic)}
+    call={({ delay, at }) =>
+      api('PATCH /topics/:topic/delayed/:id', {
+        topic,
+        id,
+        body: at === undefined ? { delay: delay ?? '0' } : { at: momentOf(at)! }
+      })}
+    done={({ dueMs }) =>
+      dueMs === null ? 'The message is rescheduled.' : `The message is now due at ${dateTime(dueMs)}.`}>
+    {({ when }) =>
+      <>
+        {facts}
+        <Row>
+          <Select
+            name='when'
+            label='Deliver'
+            options={[['delay', 'After a delay'], ['at', 'At a time'], ['now', 'Now']]} />
+          {when === 'delay' &&
+            <Input name='delay' label='Delay from now' initial='1h' required hint='Such as 30s, 15m or 2d.' />}
+          {when === 'at' && <Input name='at' label='Date and time' type='datetime-local' step={1} required />}
+        </Row>
+      </>}
+  </Action>
+  const cancel = <Action
+    title='Cancel the message'
+    submit='Cancel message'
+    isDestructive
+    needs={onTopic('Write', topic)}
+    call={() => api('DELETE /topics/:topic/delayed/:id', { topic, id })}
+    done={({ state }) => `The message is ${state}.`}>
+    <p>The message will never be delivered. This cannot be undone.</p>
+    {facts}
+  </Action>
+  return <>
+    <Opener label={`Reschedule ${id}`} dialog={reschedule}>Reschedule</Opener>
+    <Opener kind='danger' label={`Cancel ${id}`} dialog={cancel}>Cancel</Opener>
+  </>
+}

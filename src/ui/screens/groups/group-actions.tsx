@@ -1,0 +1,141 @@
+/** The dialogs that reset and delete a group. */
+import type { VNode } from 'preact'
+import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
+import { Action, onGroup } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
+import { Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
+import { numberColumn, Table } from '../../components/table.tsx'
+import { api, type Body, link, type Result } from '../../data/api.ts'
+import { count, plural, sum } from '../../text/format.ts'
+
+type Reset = Result<'POST /groups/:group/reset'>
+
+const targets = [
+  ['earliest', 'The earliest message'],
+  ['latest', 'The end'],
+  ['ago', 'Some time ago'],
+  ['time', 'A date and time'],
+  ['offset', 'An offset'],
+  ['shift', 'A shift from the current offset']
+] as const
+
+export function ResetOffsets ({ group: { name, topics } }: { group: GroupDetails }): VNode {
+  const call = (values: Values, dryRun?: true) =>
+    api('POST /groups/:group/reset', {
+      group: name,
+      body: {
+        to: targetOf(values),
+        topic: values.topic,
+        partitions: values.partitions?.match(/\d+/g)?.map(Number),
+        dryRun
+      }
+    })
+  return <Action
+    title={`Reset the offsets of ${name}`}
+    submit='Reset'
+    isDestructive
+    needs={onGroup('Read', name)}
+    call={call}
+    preview={values => call(values, true)}
+    showPreview={reset => <Changes reset={reset} />}
+    done={({ changes }) => `Reset ${plural(changes.length, 'partition')}.`}>
+    {({ to, topic }) =>
+      <>
+        <Row>
+          <Select name='to' label='Reset to' options={targets} />
+          {to === 'ago' &&
+            <Input name='ago' label='How long ago' initial='1h' required hint='Such as 15m, 1h or 2d.' />}
+          {to === 'time' && <Input name='time' label='Date and time' type='datetime-local' step={1} required />}
+          {to === 'offset' && <Input name='offset' label='Offset' type='number' min={0} required />}
+          {to === 'shift' &&
+            <Input
+              name='shift'
+              label='Shift'
+              type='number'
+              initial={1}
+              required
+              hint='1 skips a message; -10 repeats ten.' />}
+        </Row>
+        <Row>
+          {topics.length === 0
+            ? <Input name='topic' label='Topic' required />
+            : <Select
+              name='topic'
+              label='Topic'
+              options={[['', 'All topics of the group'], ...topics.map(({ topic }) => topic)]} />}
+          {topic !== undefined &&
+            <Input name='partitions' label='Partitions' placeholder='All' pattern=' *\d+([ ,]+\d+)* *' />}
+        </Row>
+      </>}
+  </Action>
+}
+
+function targetOf ({ to, ago = '', time, offset, shift }: Values): Body<'POST /groups/:group/reset'>['to'] {
+  if (to === 'ago') return { ago }
+  if (to === 'time') return { time: momentOf(time) ?? '' }
+  if (to === 'offset') return { offset: Number(offset) }
+  if (to === 'shift') return { shift: Number(shift) }
+  return to === 'latest' ? 'latest' : 'earliest'
+}
+
+function Changes ({ reset: { members, changes } }: { reset: Reset }): VNode {
+  const shiftOf = ({ before, after }: Reset['changes'][number]): number =>
+    before === null || after === null ? 0 : after - before
+  return <>
+    {members > 0 &&
+      <Notice tone='warning' title={`The group has ${plural(members, 'member')}.`}>
+        Stop its consumers first, or the reset is refused.
+      </Notice>}
+    <p>
+      The group will read <strong>{plural(sum(changes, change => Math.max(-shiftOf(change), 0))!, 'message')}</strong>
+      {' '}
+      again, and skip <strong>{count(sum(changes, change => Math.max(shiftOf(change), 0)))}</strong>.
+    </p>
+    <Table<Reset['changes'][number]>
+      label='New offsets'
+      rows={changes}
+      keyOf={change => `${change.topic} ${change.partition}`}
+      columns={[
+        { title: 'Topic', value: change => change.topic },
+        { title: 'Partition', width: 84, value: change => change.partition },
+        numberColumn('Now', change => change.before, { width: 100 }),
+        numberColumn('After', change => change.after, { width: 100 }),
+        numberColumn('Lag after', ({ after, end }) => after === null ? null : end - after, {
+          width: 104,
+          isMinor: true
+        }),
+        changes.some(change => change.note !== '') && { title: 'Note', value: change => change.note }
+      ]} />
+  </>
+}
+
+export function DeleteGroup ({ group: { name, topics, members, partitions } }: { group: GroupDetails }): VNode {
+  return <Action
+    title={`Delete ${name}`}
+    submit='Delete offsets'
+    isDestructive
+    needs={onGroup('Delete', name)}
+    call={({ topic }) =>
+      topic === undefined
+        ? api('DELETE /groups/:group', { group: name })
+        : api('DELETE /groups/:group/offsets/:topic', { group: name, topic })}
+    done={(_result, { topic }) => topic === undefined ? `Deleted ${name}.` : `Deleted the offsets of ${topic}.`}
+    next={() => link('groups')}>
+    {({ topic }) =>
+      <>
+        <Select
+          name='topic'
+          label='What to delete'
+          options={[
+            ['', 'The whole group'],
+            ...topics.map(({ topic }) => [topic, `Its offsets of ${topic}`] as const)
+          ]} />
+        <Notice tone='warning'>
+          The group forgets its position in{' '}
+          {plural(partitions.filter(row => topic === undefined || row.topic === topic).length, 'partition')}. Its
+          consumers will start from the beginning or the end, as they are configured.
+          {members.length > 0 && ` Stop its ${plural(members.length, 'member')} first.`}
+        </Notice>
+      </>}
+  </Action>
+}

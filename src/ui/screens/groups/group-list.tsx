@@ -1,0 +1,67 @@
+/** The list of consumer groups. */
+import type { VNode } from 'preact'
+import type { GroupSummary } from '../../../console/api/schemas/groups.ts'
+import { Badge, Card, Empty } from '../../components/basics.tsx'
+import { lagColumns } from '../../components/lag.tsx'
+import { Loaded, Page } from '../../components/page.tsx'
+import { type Column, Filter, numberColumn, Table } from '../../components/table.tsx'
+import { api, link } from '../../data/api.ts'
+import { useList } from '../../data/polling.ts'
+import { rate } from '../../text/format.ts'
+
+export const groupName: Column<GroupSummary> = {
+  title: 'Group',
+  value: group => group.name,
+  cell: ({ name }) => <a href={link('groups', name)} title={name}>{name || '(no name)'}</a>
+}
+
+export const noGroups = <Empty icon='groups' title='No consumer groups yet'>
+  Consumers that share a group share the work of a topic. Start one with <code>ringmq consume TOPIC --group test</code>.
+</Empty>
+
+export function GroupList (): VNode {
+  const groups = useList(api('GET /groups'))
+  return <Page title='Consumer groups' about='Open a group to see why it lags.'>
+    <Card>
+      <div class='toolbar'>
+        <Filter label='Filter groups' />
+      </div>
+      <Loaded from={groups}>
+        {({ items }) =>
+          <Table<GroupSummary>
+            label='Groups'
+            rows={items}
+            keyOf={group => group.name}
+            textOf={group => `${group.name} ${topicsOf(group)}`}
+            sort='Group'
+            empty={noGroups}
+            columns={[
+              groupName,
+              {
+                title: 'State',
+                width: 130,
+                isMinor: true,
+                value: group => group.state,
+                cell: group => <GroupState group={group} />
+              },
+              { title: 'Topics', isMinor: true, value: topicsOf },
+              numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
+              numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
+              numberColumn('Reading', group => group.outRate, { width: 92, format: rate, isMinor: true }),
+              ...lagColumns<GroupSummary>()
+            ]} />}
+      </Loaded>
+    </Card>
+  </Page>
+}
+
+export function GroupState ({ group: { state, lag } }: { group: Pick<GroupSummary, 'state' | 'lag'> }): VNode {
+  if (state === 'Empty') return <Badge tone={lag ? 'warning' : undefined}>No members</Badge>
+  return <Badge tone={state === 'Stable' ? 'good' : 'info'}>
+    {state.endsWith('Rebalance') ? 'Rebalancing' : state}
+  </Badge>
+}
+
+function topicsOf (group: GroupSummary): string {
+  return group.topics.map(({ topic }) => topic).join(', ')
+}

@@ -1,0 +1,133 @@
+/** One consumer group: why it lags, where, and who reads. */
+import type { VNode } from 'preact'
+import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
+import { Opener } from '../../components/action.tsx'
+import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
+import { History } from '../../components/history.tsx'
+import { lagColumns, lagTone } from '../../components/lag.tsx'
+import { Findings, Loaded, Page } from '../../components/page.tsx'
+import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
+import { api, link } from '../../data/api.ts'
+import { usePolled } from '../../data/polling.ts'
+import { count, rate, seconds } from '../../text/format.ts'
+import { groupPlots } from '../plots.ts'
+import { DeleteGroup, ResetOffsets } from './group-actions.tsx'
+import { GroupState } from './group-list.tsx'
+
+type Partition = GroupDetails['partitions'][number]
+
+export function Group ({ name }: { name: string }): VNode {
+  const details = usePolled(api('GET /groups/:group', { group: name }))
+  return <Page
+    title={name || '(no name)'}
+    parent={{ title: 'Consumer groups', href: link('groups') }}
+    badges={details.data && <GroupState group={details.data} />}
+    actions={details.data && <>
+      <Opener kind='danger' icon='trash' dialog={<DeleteGroup group={details.data} />}>Delete</Opener>
+      <Opener kind='primary' icon='redo' dialog={<ResetOffsets group={details.data} />}>Reset offsets</Opener>
+    </>}>
+    <Loaded from={details}>
+      {group =>
+        <>
+          <Findings title='Why this group lags' findings={group.findings} />
+          <Stats>
+            <Stat label='Lag' note='unread messages' tone={lagTone(group)}>{count(group.lag)}</Stat>
+            <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
+              {seconds(group.lagSeconds)}
+            </Stat>
+            <Stat label='Arriving' note='in its topics'>{rate(group.inRate)}</Stat>
+            <Stat label='Reading' note='by its commits'>{rate(group.outRate)}</Stat>
+            <Stat label='Members' note={`coordinated by broker ${group.coordinator}`}>{group.members.length}</Stat>
+          </Stats>
+          <History plots={groupPlots} subject={name} />
+          <Partitions group={group} />
+          <Members group={group} />
+        </>}
+    </Loaded>
+  </Page>
+}
+
+function Partitions ({ group }: { group: GroupDetails }): VNode {
+  const clients = new Map(
+    group.members.map(member => [member.id, `${member.clientId} at ${member.host.replace(/^\//, '')}`])
+  )
+  const readerOf = ({ member }: Partition): string | undefined =>
+    member === null ? undefined : clients.get(member) ?? member
+  return <Card title='Partitions' actions={<Filter label='Filter by topic or member' />}>
+    <Table<Partition>
+      label='Partitions'
+      rows={group.partitions}
+      keyOf={row => `${row.topic} ${row.partition}`}
+      textOf={row => `${row.topic} ${readerOf(row) ?? ''}`}
+      empty={
+        <Empty icon='topics' title='No offsets yet'>
+          They appear when a member commits, or when you reset the group to a topic.
+        </Empty>
+      }
+      columns={[
+        {
+          title: 'Topic',
+          value: row => row.topic,
+          cell: ({ topic }) => <a href={link('topics', topic)} title={topic}>{topic}</a>
+        },
+        { title: 'Partition', width: 84, value: row => row.partition },
+        {
+          title: 'Read by',
+          isMinor: true,
+          value: readerOf,
+          cell: row => readerOf(row) ?? <span class='muted'>No member</span>
+        },
+        { title: 'Progress', width: 146, isMinor: true, cell: row => <Progress partition={row} /> },
+        numberColumn('Committed', row => row.committed, { isMinor: true }),
+        numberColumn('End', row => row.end, { width: 100, isMinor: true }),
+        ...lagColumns<Partition>(),
+        actionsColumn(
+          124,
+          ({ topic, partition, committed, start, lag }) =>
+            Boolean(lag) &&
+            <a
+              href={`${link('topics', topic)}?order=oldest&partition=${partition}&offset=${
+                Math.max(committed ?? 0, start ?? 0)
+              }`}>
+              Next unread
+            </a>
+        )
+      ]} />
+  </Card>
+}
+
+function Progress (
+  { partition: { leader, lag, isStuck, committed, stableEnd, end } }: { partition: Partition }
+): VNode {
+  if (leader === null) return <Badge tone='bad'>No leader</Badge>
+  if (lag === 0) return <Badge tone='good'>Up to date</Badge>
+  if (stableEnd !== null && stableEnd !== end && committed === stableEnd) {
+    return <Badge tone='warning'>Open transaction</Badge>
+  }
+  return isStuck ? <Badge tone='warning'>Stuck</Badge> : <Badge>Behind</Badge>
+}
+
+function Members ({ group }: { group: GroupDetails }): VNode {
+  return <Card title='Members' hint={group.assignor !== '' && `The assignor is ${group.assignor}.`}>
+    <Table
+      label='Members'
+      rows={group.members}
+      keyOf={member => member.id}
+      sort='Client'
+      empty={
+        <Empty icon='groups' title='No consumer is running'>
+          Start one with this group's name. It continues at the committed offsets.
+        </Empty>
+      }
+      columns={[
+        { title: 'Client', value: member => member.clientId },
+        { title: 'Host', width: 150, value: member => member.host.replace(/^\//, '') },
+        { title: 'Member id', isMinor: true, value: member => member.instanceId ?? member.id },
+        {
+          title: 'Partitions',
+          value: member =>
+            member.assignment.map(({ topic, partitions }) => `${topic}: ${partitions.join(', ')}`).join('; ') || 'None'
+        }
+      ]} />
+  </Card>
+}

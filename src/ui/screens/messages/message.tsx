@@ -1,0 +1,77 @@
+/** One message in full, and the export of many. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { Opener } from '../../components/action.tsx'
+import { Facts, Segments } from '../../components/basics.tsx'
+import { BytesView, Headers } from '../../components/bytes.tsx'
+import { Command } from '../../components/code.tsx'
+import { closeDialog, Dialog } from '../../components/dialog.tsx'
+import { Loaded } from '../../components/page.tsx'
+import { useAddress } from '../../data/address.ts'
+import { api, type QueryFor } from '../../data/api.ts'
+import { usePolled } from '../../data/polling.ts'
+import { urlOf } from '../../text/command.ts'
+import { dateTime } from '../../text/format.ts'
+import { Resend } from './produce.tsx'
+
+/** `position` is the partition and the offset, such as `0-17`. */
+export function MessageDrawer ({ topic, position }: { topic: string, position: string }): VNode {
+  const address = useAddress()
+  const [partition = 0, offset = 0] = position.split('-').map(Number)
+  const query = { isolation: 'uncommitted' in address.query ? 'read-uncommitted' as const : undefined }
+  const call = api('GET /topics/:topic/partitions/:partition/messages/:offset', { topic, partition, offset, query })
+  const loaded = usePolled(call, { isConstant: true })
+  const download = (part: 'key' | 'value') =>
+    api('GET /topics/:topic/partitions/:partition/messages/:offset/:part', { topic, partition, offset, part, query })
+  return <Dialog
+    kind='drawer'
+    title={`Message ${offset} of partition ${partition}`}
+    onClose={() => address.change({ message: undefined })}>
+    <div class='body'>
+      <Loaded from={loaded}>
+        {message =>
+          <>
+            <Facts facts={{ Topic: topic, Partition: partition, Offset: offset, Time: dateTime(message.timestamp) }} />
+            <BytesView label='Value' bytes={message.value} download={download('value')} />
+            <BytesView label='Key' bytes={message.key} download={download('key')} />
+            <Headers headers={message.headers} />
+            <details>
+              <summary>As a curl command</summary>
+              <Command call={call} />
+            </details>
+          </>}
+      </Loaded>
+    </div>
+    {loaded.data && <footer>
+      <Opener icon='redo' dialog={<Resend topic={topic} message={loaded.data} />}>Resend</Opener>
+    </footer>}
+  </Dialog>
+}
+
+export function Export (
+  { topic, query }: { topic: string, query: QueryFor<'GET /topics/:topic/messages/export'> }
+): VNode {
+  const [format, setFormat] = useState<'ndjson' | 'csv'>('ndjson')
+  const [limit, setLimit] = useState<'1000' | '100000' | 'all'>('1000')
+  const call = api('GET /topics/:topic/messages/export', {
+    topic,
+    query: { ...query, format, limit: limit === 'all' ? undefined : Number(limit) }
+  })
+  return <Dialog title='Export messages'>
+    <div class='body'>
+      <p>The file contains the messages that match the current search, in its order.</p>
+      <div class='actions'>
+        <Segments label='Format' value={format} onChange={setFormat} options={{ ndjson: 'NDJSON', csv: 'CSV' }} />
+        <Segments
+          label='Messages'
+          value={limit}
+          onChange={setLimit}
+          options={{ 1000: 'First 1,000', 100000: 'First 100,000', all: 'All' }} />
+      </div>
+      <Command call={call} />
+    </div>
+    <footer>
+      <a class='button primary' href={urlOf(call)} download onClick={() => setTimeout(closeDialog)}>Download</a>
+    </footer>
+  </Dialog>
+}

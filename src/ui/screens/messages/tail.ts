@@ -1,0 +1,80 @@
+/** Follows the new messages of a topic. */
+import { useEffect, useState } from 'preact/hooks'
+import type { Message } from '../../../console/api/schemas/messages.ts'
+import { api } from '../../data/api.ts'
+import { Problem, send } from '../../data/request.ts'
+import { type Call, urlOf } from '../../text/command.ts'
+
+export interface Tail {
+  /** The newest message comes first. */
+  readonly messages: readonly Message[]
+  /** The offsets that the broker left out because the topic is faster than the page. */
+  readonly skipped: number
+  readonly isConnected: boolean
+  readonly problem?: Problem | undefined
+}
+
+export const tailMessagesMax = 500
+const renderMs = 400
+const reconnectMs = 3000
+
+/** New messages wait while `isHeld` returns true, so that they do not push away what the user is reading. */
+export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail {
+  const [shown, setShown] = useState<Tail>({ messages: [], skipped: 0, isConnected: false })
+  useEffect(() => {
+    const controller = new AbortController()
+    let tail: Tail = { messages: [], skipped: 0, isConnected: false }
+    let source: EventSource | undefined
+    let cursor: string | undefined
+    let reconnectTimer: ReturnType<typeof setTimeout> | undefined
+
+    const interrupt = (problem: Problem): void => {
+      source?.close()
+      if (controller.signal.aborted) return
+      tail = { ...tail, isConnected: false, problem }
+      reconnectTimer = setTimeout(connect, reconnectMs)
+    }
+    const on = <Data>(name: string, apply: (data: Data) => Partial<Tail>): void =>
+      source!.addEventListener(name, event => {
+        cursor = event.lastEventId || cursor
+        tail = { ...tail, ...apply(JSON.parse(event.data || '{}')) }
+      })
+    const connect = async (): Promise<void> => {
+      try {
+        // An event source cannot tell why it was refused, and a 401 would open the browser's password dialog.
+        await send(
+          api('GET /topics/:topic/messages', { topic, query: { from: 'latest', limit: 1 } }),
+          controller.signal
+        )
+      } catch (error) {
+        return interrupt(Problem.from(error))
+      }
+      if (controller.signal.aborted) return
+      source = new EventSource(urlOf({ ...call, query: { ...call.query, cursor } }))
+      on('ready', () => ({ isConnected: true, problem: undefined }))
+      on<Message>('message', message => ({ messages: [message, ...tail.messages.slice(0, tailMessagesMax - 1)] }))
+      on<{ offsets: number }>('skipped', ({ offsets }) => ({ skipped: tail.skipped + offsets }))
+      on<{ status: number, detail: string }>('problem', ({ status, detail }) => ({
+        problem: new Problem(status, detail)
+      }))
+      source.onerror = () =>
+        interrupt(
+          tail.problem ??
+            new Problem(0, 'The stream was interrupted. The console reconnects, and continues where it stopped.')
+        )
+    }
+
+    connect()
+    const renderTimer = setInterval(
+      () => setShown(previous => isHeld() ? { ...tail, messages: previous.messages } : tail),
+      renderMs
+    )
+    return () => {
+      controller.abort()
+      source?.close()
+      clearTimeout(reconnectTimer)
+      clearInterval(renderTimer)
+    }
+  }, [urlOf(call)])
+  return shown
+}

@@ -1,0 +1,128 @@
+/** The first screen: what needs attention, and how the cluster is doing. */
+import type { VNode } from 'preact'
+import type { TopicSummary } from '../../console/api/schemas/topics.ts'
+import type { GroupSummary } from '../../console/api/schemas/groups.ts'
+import { Opener } from '../components/action.tsx'
+import { Card, Empty, Notice, Stat, Stats } from '../components/basics.tsx'
+import { History } from '../components/history.tsx'
+import { lagColumns } from '../components/lag.tsx'
+import { Loaded, Page } from '../components/page.tsx'
+import { numberColumn, Table } from '../components/table.tsx'
+import { api, link } from '../data/api.ts'
+import { maySeeCluster, useMe } from '../data/me.ts'
+import { useList, usePolled } from '../data/polling.ts'
+import { bytes, count, plural, rate, sum } from '../text/format.ts'
+import { AlertList } from './alerts.tsx'
+import { groupName, noGroups } from './groups/group-list.tsx'
+import { clusterPlots } from './plots.ts'
+import { CreateTopic } from './topics/topic-actions.tsx'
+
+const rowsMax = 5
+const alertsMax = 3
+
+export function Overview (): VNode {
+  const me = useMe()
+  const seesCluster = maySeeCluster(me)
+  const { data: cluster } = usePolled(seesCluster ? api('GET /cluster') : undefined)
+  const alerts = usePolled(seesCluster ? api('GET /alerts') : undefined)
+  const topics = useList(api('GET /topics'))
+  const groups = useList(api('GET /groups'))
+  const tubes = useList(api('GET /tubes')).data?.items
+  const items = topics.data?.items
+  const firing = alerts.data?.firing
+  const unhealthy = (cluster?.leaderless ?? 0) + (cluster?.underReplicated ?? 0)
+  return <Page title='Overview'>
+    {me.mode === 'off' && <Notice tone='warning' title='Security is off.'>
+      Whoever reaches this port can read and delete everything. Run <code>ringmq security init</code>{' '}
+      before you open it to a network.
+    </Notice>}
+    {me.mode === 'migrate' && <Notice tone='warning' title='Security is not enforced yet.'>
+      In the mode <code>migrate</code>, brokers only log what they would refuse.
+    </Notice>}
+    {!seesCluster &&
+      <Notice tone='info' title='You see only what your ACLs allow.'>
+        Brokers, alerts and the cluster's history need Describe on the cluster.
+      </Notice>}
+    {items?.length === 0 && !me.isRestricted && <Card>
+      <Empty
+        icon='topics'
+        title='Welcome to RingMQ'
+        action={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create your first topic</Opener>}>
+        The broker is running. Create a topic and produce a message here, or connect any Kafka client to this port.
+      </Empty>
+    </Card>}
+    <Stats>
+      <Stat
+        label='Brokers up'
+        note={firing && `${plural(firing.length, 'alert')} firing`}
+        tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
+        {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
+      </Stat>
+      <Stat label='Topics' note={items && `${bytes(sum(items, topic => topic.bytes))} stored`}>
+        {count(topics.data?.total)}
+      </Stat>
+      <Stat
+        label='Partitions'
+        tone={unhealthy > 0 && 'bad'}
+        note={cluster?.leaderless
+          ? `${count(cluster.leaderless)} leaderless`
+          : cluster && `${count(cluster.underReplicated)} under-replicated`}>
+        {count(items && sum(items, topic => topic.partitions))}
+      </Stat>
+      <Stat label='Messages in' note={items && `${count(sum(items, topic => topic.messages))} stored`}>
+        {rate(items && sum(items, topic => topic.inRate))}
+      </Stat>
+      <Stat label='Consumer groups' note={groups.data && `${count(sum(groups.data.items, group => group.lag))} unread`}>
+        {count(groups.data?.total)}
+      </Stat>
+      <Stat label='Jobs ready' note={tubes && `${count(sum(tubes, tube => tube.buried))} buried`}>
+        {count(tubes && sum(tubes, tube => tube.ready))}
+      </Stat>
+    </Stats>
+    {(alerts.problem !== undefined || Boolean(firing?.length)) &&
+      <Card
+        title='Alerts'
+        actions={firing && firing.length > alertsMax && <a href={link('alerts')}>All {firing.length} alerts</a>}>
+        <Loaded from={alerts}>{({ firing }) => <AlertList alerts={firing.slice(0, alertsMax)} />}</Loaded>
+      </Card>}
+    {seesCluster && <History plots={clusterPlots} />}
+    <div class='columns'>
+      <Card title='Largest lags' actions={<a href={link('groups')}>All groups</a>}>
+        <Loaded from={groups}>
+          {({ items }) =>
+            <Table
+              label='Largest lags'
+              rows={largest(items, group => group.lag)}
+              keyOf={group => group.name}
+              empty={noGroups}
+              columns={[groupName, ...lagColumns<GroupSummary>()]} />}
+        </Loaded>
+      </Card>
+      <Card title='Busiest topics' actions={<a href={link('topics')}>All topics</a>}>
+        <Loaded from={topics}>
+          {({ items }) =>
+            <Table<TopicSummary>
+              label='Busiest topics'
+              rows={largest(largest(items, topic => topic.bytes, Infinity), topic => topic.inRate)}
+              keyOf={topic => topic.name}
+              empty={
+                <Empty icon='topics' title='No topics yet'>The topics with the most traffic will be listed here.</Empty>
+              }
+              columns={[
+                {
+                  title: 'Topic',
+                  value: topic => topic.name,
+                  cell: ({ name }) => <a href={link('topics', name)}>{name}</a>
+                },
+                numberColumn('In', topic => topic.inRate, { width: 100, format: rate }),
+                numberColumn('Size', topic => topic.bytes, { format: bytes })
+              ]} />}
+        </Loaded>
+      </Card>
+    </div>
+  </Page>
+}
+
+function largest<Item> (items: readonly Item[], valueOf: (item: Item) => number | null, itemsMax = rowsMax): Item[] {
+  return items.toSorted((a, b) => (valueOf(b) ?? 0) - (valueOf(a) ?? 0)).slice(0, itemsMax)
+}

@@ -1,0 +1,45 @@
+/** The plots of each screen. */
+import type { PlotSpec } from '../components/history.tsx'
+import { byteRate, bytes, compact, percent, rate, seconds } from '../text/format.ts'
+
+export const clusterPlots: readonly PlotSpec[] = [
+  { title: 'Messages', format: rate, lines: { 'broker.messagesIn': 'In', 'broker.messagesOut': 'Read by groups' } },
+  { title: 'Throughput', format: byteRate, lines: { 'broker.bytesIn': 'In', 'broker.bytesOut': 'Out' } },
+  { title: 'Produce latency', format: seconds, lines: { 'broker.produceP50': 'Median', 'broker.produceP99': 'p99' } }
+]
+
+export const brokerPlots: readonly PlotSpec[] = [
+  ...clusterPlots,
+  { title: 'Busy threads', format: percent, lines: { 'thread.utilization': 'Thread' } },
+  { title: 'Memory', format: bytes, lines: { 'broker.memory': 'Resident' } },
+  { title: 'Disk write and sync', format: seconds, lines: { 'broker.syncP99': 'p99' } }
+]
+
+export const topicPlots: readonly PlotSpec[] = [
+  { title: 'Messages', format: rate, lines: { 'topic.messagesIn': 'In', 'topic.messagesOut': 'Read by groups' } },
+  { title: 'Throughput', format: byteRate, lines: { 'topic.bytesIn': 'In', 'topic.bytesOut': 'Out' } },
+  { title: 'Size', format: bytes, lines: { 'topic.logBytes': 'All replicas' } },
+  { title: 'Delayed and half messages', format: compact, lines: { 'topic.pending': 'Waiting' } }
+]
+
+export const groupPlots: readonly PlotSpec[] = [
+  { title: 'Lag', format: compact, lines: { 'group.lag': 'Messages' } },
+  { title: 'Behind by', format: seconds, lines: { 'group.lagSeconds': 'Estimate' } },
+  { title: 'Reading', format: rate, lines: { 'group.messagesOut': 'Committed' } }
+]
+
+export const delayedPlots: readonly PlotSpec[] = [
+  { title: 'Delayed and half messages', format: compact, lines: { 'broker.pending': 'Waiting' } },
+  { title: 'Deliveries', format: rate, lines: { 'broker.delivered': 'Delivered' } },
+  { title: 'Lateness', format: seconds, lines: { 'broker.lateP99': 'p99', 'broker.overdue': 'Overdue' } }
+]
+
+export const tubePlots: readonly PlotSpec[] = [
+  {
+    title: 'Jobs',
+    format: compact,
+    lines: { 'tube.ready': 'Ready', 'tube.reserved': 'Reserved', 'tube.buried': 'Buried' }
+  },
+  { title: 'Rates', format: rate, lines: { 'tube.put': 'Put', 'tube.deleted': 'Finished' } },
+  { title: 'Wait for a worker', format: seconds, lines: { 'tube.oldestReady': 'Longest' } }
+]

@@ -1,0 +1,84 @@
+/** The list of topics. */
+import type { VNode } from 'preact'
+import type { TopicSummary } from '../../../console/api/schemas/topics.ts'
+import { Opener } from '../../components/action.tsx'
+import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
+import { lagColumns } from '../../components/lag.tsx'
+import { Loaded, Page } from '../../components/page.tsx'
+import { Filter, numberColumn, Table } from '../../components/table.tsx'
+import { useAddress } from '../../data/address.ts'
+import { api, link } from '../../data/api.ts'
+import { useList } from '../../data/polling.ts'
+import { bytes, count, rate, sum } from '../../text/format.ts'
+import { CreateTopic } from './topic-actions.tsx'
+
+export function TopicList (): VNode {
+  const { query, change } = useAddress()
+  const internal = query.internal === undefined ? undefined : true
+  const topics = useList(api('GET /topics', { query: { internal } }))
+  const items = topics.data?.items
+  return <Page
+    title='Topics'
+    actions={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>}>
+    <Stats>
+      <Stat label='Topics'>{count(topics.data?.total)}</Stat>
+      <Stat label='Partitions'>{count(items && sum(items, topic => topic.partitions))}</Stat>
+      <Stat label='Size'>{bytes(items && sum(items, topic => topic.bytes))}</Stat>
+      <Stat label='Messages in'>{rate(items && sum(items, topic => topic.inRate))}</Stat>
+    </Stats>
+    <Card>
+      <div class='toolbar'>
+        <Filter label='Filter topics' />
+        <label class='check'>
+          <input
+            type='checkbox'
+            checked={internal === true}
+            onChange={() => change({ internal: internal ? undefined : true })} />
+          Show internal topics
+        </label>
+      </div>
+      <Loaded from={topics}>
+        {({ items }) =>
+          <Table<TopicSummary>
+            label='Topics'
+            rows={items}
+            keyOf={topic => topic.name}
+            textOf={topic => topic.name}
+            sort='Name'
+            empty={
+              <Empty icon='topics' title='No topics yet'>
+                A topic stores messages in order. Create one, then produce a message from its page.
+              </Empty>
+            }
+            columns={[
+              {
+                title: 'Name',
+                value: topic => topic.name,
+                cell: topic =>
+                  <>
+                    <a href={link('topics', topic.name)} title={topic.name}>{topic.name}</a>
+                    <TopicBadges topic={topic} />
+                  </>
+              },
+              numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
+              numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
+              numberColumn('Messages', topic => topic.messages, { isMinor: true }),
+              numberColumn('Size', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
+              numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
+              numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
+              ...lagColumns<TopicSummary>()
+            ]} />}
+      </Loaded>
+    </Card>
+  </Page>
+}
+
+export function TopicBadges (
+  { topic }: { topic: Pick<TopicSummary, 'kind' | 'leaderless' | 'underReplicated'> }
+): VNode {
+  return <>
+    {topic.leaderless > 0 && <Badge tone='bad'>{topic.leaderless} leaderless</Badge>}
+    {topic.underReplicated > 0 && <Badge tone='warning'>{topic.underReplicated} under-replicated</Badge>}
+    {topic.kind !== 'plain' && <Badge>{topic.kind.replace('-', ' ')}</Badge>}
+  </>
+}

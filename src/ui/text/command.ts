@@ -1,0 +1,62 @@
+/** Requests to the HTTP API as data, and as the curl commands that the console offers for them. */
+import { hiddenCharacters } from './visible.ts'
+
+export type Query = Readonly<
+  Record<string, string | number | boolean | ReadonlyArray<string | number> | null | undefined>
+>
+
+export interface Call<Result = unknown> {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+  /** The path below /api/v1, with its names already encoded. */
+  readonly path: string
+  readonly query?: Query
+  /** A string is sent as it is, and anything else as JSON. */
+  readonly body?: unknown
+  /** Carries the type of the response, and is never set. */
+  readonly result?: Result
+}
+
+/** Returns `?name=value`, or nothing if no parameter has a value. */
+export function queryString (query: Query = {}): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    [value].flat().filter(item => item !== undefined && item !== null).map(item => [name, String(item)])
+  )
+  return pairs.length === 0 ? '' : `?${new URLSearchParams(pairs)}`
+}
+
+export function urlOf ({ path, query }: Call): string {
+  return `/api/v1/${path}${queryString(query)}`
+}
+
+/** Quotes one word for a shell. Hidden characters become escapes, so what a user reads is what the shell runs. */
+export function shellWord (word: string): string {
+  if (/^[\w@%+:,./-]+$/.test(word)) return word
+  if (word.search(hiddenCharacters) < 0) return `'${word.replaceAll("'", "'\\''")}'`
+  return `$'${word.replace(/['\\]/g, '\\$&').replace(hiddenCharacters, octal)}'`
+}
+
+function octal (character: string): string {
+  return [...new TextEncoder().encode(character)].map(byte => `\\${byte.toString(8).padStart(3, '0')}`).join('')
+}
+
+/**
+ * `login` holds the words that log curl in. A password in the body is replaced, because commands end up in histories.
+ */
+export function curl (call: Call, origin: string, login: readonly string[] = []): string {
+  const words = ['curl', ...login.map(shellWord)]
+  if (call.method !== 'GET') words.push('-X', call.method)
+  const lines = [[...words, shellWord(origin + urlOf(call))].join(' ')]
+  if (typeof call.body === 'string') {
+    // No argument can contain a zero byte, so the body goes through a pipe.
+    const format = call.body.replace(/[%\\]/g, '$&$&').replace(hiddenCharacters, octal)
+    return `printf -- ${shellWord(format)} | ${lines[0]} --data-binary @-`
+  }
+  if (call.body !== undefined) {
+    const json = JSON.stringify(call.body, (name, value) => name === 'password' ? 'PASSWORD' : value).replace(
+      hiddenCharacters,
+      character => character.split('').map(unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`).join('')
+    )
+    lines.push("-H 'content-type: application/json'", `-d ${shellWord(json)}`)
+  }
+  return lines.join(' \\\n  ')
+}

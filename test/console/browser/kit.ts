@@ -1,0 +1,134 @@
+/**
+ * Chromium for tests of the console. A test fails on every error in the browser's console, every violation of the
+ * content policy, every request to another origin, and every serious finding of axe-core in a state that it audits.
+ */
+import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import axe from 'axe-core'
+import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import type { Test } from 'tap'
+
+/** The variable CHROMIUM names the program if it is not on the PATH. */
+const executablePath = process.env.CHROMIUM ??
+  (process.env.PATH ?? '').split(delimiter).flatMap(folder =>
+    ['chromium', 'chromium-browser'].map(name => join(folder, name))
+  ).find(existsSync)
+
+/** The options of a test that needs the browser. */
+export const needsChromium = { skip: executablePath === undefined && 'chromium is not installed' }
+
+export const desktop = { viewport: { width: 1360, height: 860 } } as const satisfies BrowserContextOptions
+export const phone = {
+  viewport: { width: 390, height: 844 },
+  isMobile: true,
+  hasTouch: true
+} as const satisfies BrowserContextOptions
+
+/** Only what hangs takes this long. */
+const waitMsMax = 90_000
+
+/** Bundles the page from its current sources, and starts a browser that ends with the test. */
+export async function openBrowser (t: Test): Promise<Browser> {
+  execFileSync(process.execPath, [join(import.meta.dirname, '../../../scripts/build-ui.mjs')])
+  const browser = await chromium.launch({
+    executablePath,
+    args: [
+      '--disable-background-networking',
+      '--disable-component-update',
+      '--disable-sync',
+      '--disable-quic',
+      '--no-first-run',
+      '--disable-gpu'
+    ]
+  })
+  t.teardown(async () => await browser.close())
+  return browser
+}
+
+/** A tab with its own cookies, on one broker's console. */
+export class Tab {
+  readonly page: Page
+  /** What went wrong so far. The test fails if anything is left here at its end. */
+  readonly problems: string[] = []
+  /** The page learns from a 401 that it must show the login form. */
+  readonly #expected = [/status of 401 .*\/api\/v1\/me$/]
+
+  private constructor (page: Page) {
+    this.page = page
+  }
+
+  /** @param origin  such as `https://127.0.0.1:9092`; the browser does not know the test's CA, and accepts its certificate */
+  static async open (t: Test, browser: Browser, origin: string, options: BrowserContextOptions = {}): Promise<Tab> {
+    const context = await browser.newContext({
+      ...desktop,
+      baseURL: origin,
+      ignoreHTTPSErrors: true,
+      reducedMotion: 'reduce',
+      ...options
+    })
+    context.setDefaultTimeout(waitMsMax)
+    const tab = new Tab(await context.newPage())
+    const { page } = tab
+    await page.addInitScript(
+      "addEventListener('securitypolicyviolation', event => console.error(`CSP: ${event.violatedDirective} ${event.blockedURI}`))"
+    )
+    page.on(
+      'console',
+      message => message.type() === 'error' && tab.#report(`${message.text()} ${message.location().url}`)
+    )
+    page.on('pageerror', error => tab.#report(error.stack ?? error.message))
+    page.on(
+      'request',
+      request => request.url().startsWith(`${origin}/`) || tab.#report(`a request to ${request.url()}`)
+    )
+    t.teardown(async () => {
+      await context.close()
+      if (tab.problems.length > 0) throw new Error(`the browser found problems:\n${tab.problems.join('\n')}`)
+    })
+    return tab
+  }
+
+  /** Chromium logs every response from 400 up as an error. This allows those that the test causes on purpose. */
+  expectError (pattern: RegExp): void {
+    this.#expected.push(pattern)
+  }
+
+  async logIn (user: string, password: string): Promise<void> {
+    const { page } = this
+    await page.goto('/ui')
+    await page.getByLabel('User', { exact: true }).fill(user)
+    await page.getByLabel('Password', { exact: true }).fill(password)
+    await page.getByRole('button', { name: 'Log in' }).click()
+    await this.loaded()
+  }
+
+  /** Loads an address, such as `/ui/topics`, and waits for its data. */
+  async visit (path: string): Promise<void> {
+    await this.page.goto(path)
+    await this.loaded()
+  }
+
+  /** Waits until a screen is shown and nothing in it is loading or searching. */
+  async loaded (): Promise<void> {
+    await this.page.locator('.frame main:not(:has([role=progressbar], [aria-busy=true])) h1').waitFor()
+  }
+
+  /** Runs axe-core on what is shown now. */
+  async audit (): Promise<void> {
+    const { page } = this
+    // The debugging protocol evaluates code outside the page's content policy.
+    if (await page.evaluate('window.axe === undefined')) await page.evaluate(`${axe.source};0`)
+    const { violations } = await page.evaluate<axe.AxeResults>(
+      "axe.run({ preload: false, resultTypes: ['violations'] })"
+    )
+    for (const { id, impact, help, nodes } of violations) {
+      if (impact !== 'serious' && impact !== 'critical') continue
+      this.problems.push(`axe ${id} at ${page.url()}: ${help}: ${nodes.slice(0, 3).map(node => node.html).join(' ')}`)
+    }
+  }
+
+  #report (problem: string): void {
+    if (!this.#expected.some(pattern => pattern.test(problem))) this.problems.push(problem)
+  }
+}
