@@ -14,6 +14,7 @@ import { api, link } from './data/api.ts'
 import { hasLogin, maySeeCluster, MeContext } from './data/me.ts'
 import { usePolled } from './data/polling.ts'
 import { Problem, send } from './data/request.ts'
+import { distinct } from './screens/alerts.tsx'
 import { sections } from './screens/sections.tsx'
 
 export function Frame (): VNode {
@@ -78,7 +79,7 @@ function Sidebar ({ me }: { me: Me }): VNode {
   const { path } = useLocation()
   const [isOpen, setOpen] = useState(false)
   const alerts = usePolled(maySeeCluster(me) ? api('GET /alerts') : undefined, { isBackground: true })
-  const firing = alerts.data?.firing.filter(alert => alert.silencedBy === null) ?? []
+  const firing = distinct(alerts.data?.firing ?? []).filter(alert => alert.silencedBy === null)
   const [current = ''] = namesOf(path)
   const logOut = (): Promise<void> =>
     send(api('POST /logout')).then(() => location.reload(), (error: Problem) => announce(error.message, 'bad'))

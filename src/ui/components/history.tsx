@@ -65,11 +65,15 @@ function startOf ({ times, series }: Samples, spanMs: number): number {
   return start < 0 ? times.length : start
 }
 
-function linesOf (plot: PlotSpec, { times, series }: Samples, start: number): Line[] {
+function linesOf (plot: PlotSpec, { times, series, omitted, incomplete }: Samples, start: number): Line[] {
   return Object.entries(plot.lines).flatMap(([name, label]) => {
     const found = series.filter(one => one.name === name)
-    // Brokers record a series only from its first value above 0.
-    if (found.length === 0) return [{ label, values: times.slice(start).map(() => null) }]
+    if (found.length === 0) {
+      // Brokers record a series only from its first value above 0, so it was 0 whenever its siblings have a sample.
+      const isZero = (index: number): boolean =>
+        omitted === 0 && incomplete.length === 0 && series.some(({ values }) => values[index] !== null)
+      return [{ label, values: times.map((_ms, index) => isZero(index) ? 0 : null).slice(start) }]
+    }
     return found.map(({ key, values }) => ({
       label: name.startsWith('thread.') ? `${label} ${key}` : label,
       values: values.slice(start)

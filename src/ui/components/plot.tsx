@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import UPlot from 'uplot'
-import { dateTime, type Known } from '../text/format.ts'
+import { byteRate, bytes, dateTime, type Known } from '../text/format.ts'
 
 export interface Line {
   readonly label: string
@@ -15,6 +15,7 @@ const colors = ['#6c72f6', '#12a594', '#e08a00', '#e5548a', '#2f9be8', '#8e9a2b'
 const axisColor = '#7f8798'
 const gridColor = '#7f879824'
 const heightPixels = 170
+const powersOfTwo = Array.from({ length: 53 }, (_, exponent) => 2 ** exponent)
 
 export function Plot ({ label, timesMs, lines, format }: {
   label: string
@@ -29,13 +30,14 @@ export function Plot ({ label, timesMs, lines, format }: {
   useLayoutEffect(() => {
     const parent = element.current!
     const font = `11px ${getComputedStyle(parent).fontFamily}`
+    const isBytes = format === bytes || format === byteRate
     const axis = { stroke: axisColor, font, ticks: { show: false }, grid: { stroke: gridColor, width: 1 } }
     const created = plot.current = new UPlot(
       {
         width: parent.clientWidth,
         height: heightPixels,
         ms: 1,
-        padding: [10, 16, 0, 0],
+        padding: [10, 26, 0, 0],
         legend: { show: false },
         cursor: { y: false, drag: { x: false, y: false } },
         scales: { y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
@@ -48,7 +50,13 @@ export function Plot ({ label, timesMs, lines, format }: {
             values: (_plot, ticks, _axis, _space, stepMs) =>
               ticks.map(ms => dateTime(ms).slice(11, stepMs < 60_000 ? 19 : 16))
           },
-          { ...axis, size: 72, space: 34, values: (_plot, ticks) => ticks.map(format) }
+          {
+            ...axis,
+            size: 72,
+            space: 34,
+            ...isBytes && { incrs: powersOfTwo },
+            values: (_plot, ticks) => ticks.map(format)
+          }
         ],
         series: [
           {},

@@ -47,7 +47,7 @@ export interface TableProps<Row> {
 const rowPixels = 44
 /** A table up to this length is rendered whole, so that the browser's search and screen readers see all of it. */
 const wholeRowsMax = 100
-const flexiblePixelsMin = 150
+const flexiblePixelsMin = 120
 const collator = new Intl.Collator('en', { numeric: true })
 
 export function Table<Row> (props: TableProps<Row>): VNode {

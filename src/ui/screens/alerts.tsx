@@ -26,7 +26,7 @@ export function Alerts ({ tab = 'firing' }: { tab: string | undefined }): VNode 
       {({ firing, past, silences, rules, webhooks }) =>
         <Card>
           {tab === 'firing' && (firing.length > 0
-            ? <AlertList alerts={firing} />
+            ? <AlertList alerts={distinct(firing)} />
             : <Empty icon='good' title='No alert is firing'>
               The brokers keep checking <a href={link('alerts', 'rules')}>{plural(rules.length, 'rule')}</a>.
             </Empty>)}
@@ -37,6 +37,13 @@ export function Alerts ({ tab = 'firing' }: { tab: string | undefined }): VNode 
         </Card>}
     </Loaded>
   </Page>
+}
+
+/** Several brokers report the same alert if each has a part of its subject. */
+export function distinct (alerts: readonly Alert[]): Alert[] {
+  return [...Map.groupBy(alerts, alert => `${alert.rule} ${alert.subject} ${alert.summary}`).values()].map(([first]) =>
+    first!
+  )
 }
 
 export function AlertList ({ alerts }: { alerts: readonly Alert[] }): VNode {

@@ -12,7 +12,7 @@ import { api, link } from '../data/api.ts'
 import { maySeeCluster, useMe } from '../data/me.ts'
 import { useList, usePolled } from '../data/polling.ts'
 import { bytes, count, plural, rate, sum } from '../text/format.ts'
-import { AlertList } from './alerts.tsx'
+import { AlertList, distinct } from './alerts.tsx'
 import { groupName, noGroups } from './groups/group-list.tsx'
 import { clusterPlots } from './plots.ts'
 import { CreateTopic } from './topics/topic-actions.tsx'
@@ -29,7 +29,7 @@ export function Overview (): VNode {
   const groups = useList(api('GET /groups'))
   const tubes = useList(api('GET /tubes')).data?.items
   const items = topics.data?.items
-  const firing = alerts.data?.firing
+  const firing = alerts.data && distinct(alerts.data.firing)
   const unhealthy = (cluster?.leaderless ?? 0) + (cluster?.underReplicated ?? 0)
   return <Page title='Overview'>
     {me.mode === 'off' && <Notice tone='warning' title='Security is off.'>
@@ -83,7 +83,7 @@ export function Overview (): VNode {
       <Card
         title='Alerts'
         actions={firing && firing.length > alertsMax && <a href={link('alerts')}>All {firing.length} alerts</a>}>
-        <Loaded from={alerts}>{({ firing }) => <AlertList alerts={firing.slice(0, alertsMax)} />}</Loaded>
+        <Loaded from={alerts}>{({ firing }) => <AlertList alerts={distinct(firing).slice(0, alertsMax)} />}</Loaded>
       </Card>}
     {seesCluster && <History plots={clusterPlots} />}
     <div class='columns'>

@@ -27,7 +27,7 @@ t.test('pictures of the console', { timeout: 10 * historyMs }, async t => {
   await tab.page.screenshot({ path: join(docs, 'console-overview.png') })
 
   await tab.page.emulateMedia({ colorScheme: 'dark' })
-  await tab.visit('/ui/topics/orders?contains=armchair')
+  await tab.visit('/ui/topics/orders?text=armchair')
   await tab.page.screenshot({ path: join(docs, 'console-messages.png') })
   t.same(tab.problems, [])
 })

@@ -1,4 +1,4 @@
-/** Fills a cluster with the traffic of a small web shop, in which a few things go wrong. */
+/** Fills three brokers with the traffic of a small web shop, in which a few things go wrong. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { RingMQ, TransactionState } from '../../../src/index.ts'
@@ -51,9 +51,14 @@ export async function runShop (t: Test, connection: Connection): Promise<void> {
   for (
     const [name, partitions] of Object.entries({ orders: 6, payments: 3, 'page-views': 4, reminders: 1, shipments: 2 })
   ) {
-    await shop.admin().createTopic({ name, partitions })
+    await shop.admin().createTopic({ name, partitions, replicas: 3 })
   }
-  await shop.admin().createTopic({ name: 'inventory', partitions: 1, config: { 'cleanup.policy': 'compact' } })
+  await shop.admin().createTopic({
+    name: 'inventory',
+    partitions: 1,
+    replicas: 3,
+    config: { 'cleanup.policy': 'compact' }
+  })
   await producer.sendBatch(products.map(([key], index) => ({ topic: 'inventory', key, value: String(12 * index) })))
   await producer.sendBatch(
     customers.map((key, index) => ({

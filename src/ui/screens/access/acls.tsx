@@ -200,7 +200,7 @@ export function Explain (): VNode {
     {operation && <Loaded from={verdict}>
       {({ isAllowed, detail, acls }) =>
         <>
-          <Notice tone={isAllowed ? 'good' : 'bad'} title={isAllowed ? 'Allowed.' : 'Refused.'}>
+          <Notice tone={isAllowed ? 'good' : 'bad'}>
             {sentence(detail)}
           </Notice>
           <AclTable acls={acls} empty={null} />

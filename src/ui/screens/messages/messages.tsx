@@ -34,9 +34,9 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
     <AddressForm onSubmit={() => setSubmits(submits + 1)}>
       <Row>
         <Input
-          name='contains'
+          name='text'
           label='Contains'
-          initial={query.contains}
+          initial={query.text}
           placeholder='Text in the key, value or headers' />
         <Select
           name='order'
@@ -82,9 +82,9 @@ export function Messages ({ topic }: { topic: TopicDetails }): VNode {
   </Card>
 }
 
-function filtersOf ({ contains, key, header, json, partition, uncommitted }: Values) {
+function filtersOf ({ text, key, header, json, partition, uncommitted }: Values) {
   return {
-    contains,
+    contains: text,
     key,
     header: header === undefined ? undefined : [header],
     json: json === undefined ? undefined : [json],

@@ -19,7 +19,7 @@ const messagesOf = ({ start, end }: Partition): number | null => start === null 
 export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
   const { name, partitions, skew } = topic
   const fullest = partitions.reduce((most, partition) => Math.max(most, messagesOf(partition) ?? 0), 0)
-  const hasSlots = partitions.some(partition => partition.slots !== null)
+  const hasSlots = partitions.some(partition => Boolean(partition.slots))
   return <>
     {skew !== null && skew >= 2 && fullest >= 1000 && <Notice tone='warning' title='The partitions are skewed.'>
       The fullest has {compact(skew)}{' '}
