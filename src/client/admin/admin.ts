@@ -289,7 +289,7 @@ export class Admin {
 
   /**
    * Keeps alerts from being sent to webhooks for a while, for example during a deployment.
-   * @example const { id } = await admin.createSilence({ rule: 'GroupLagRising', subject: 'mails', durationMs: 600_000 })
+   * @example const { id } = await admin.createSilence({ rule: 'JobsWaiting', subject: 'mails', durationMs: 600_000 })
    */
   async createSilence (silence: NewSilence): Promise<Silence> {
     requireObject('silence', silence, "{ rule: 'BrokerDown', durationMs: 600_000 }")

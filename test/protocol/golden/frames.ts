@@ -591,6 +591,26 @@ export const requests: readonly GoldenRequest[] = [
       07 557365723a62 00 02 02 74 03 00`)
   },
   {
+    api: apis.describeHistory,
+    version: 0,
+    correlationId: 30,
+    clientId: 'a',
+    message: { range: 'day', names: ['x'], key: null },
+    frame: frame(`
+      2742 0000 0000001e 0001 61 00
+      04 646179  02 02 78  00  00 | the range, one name, no key`)
+  },
+  {
+    api: apis.alterSilence,
+    version: 0,
+    correlationId: 31,
+    clientId: 'a',
+    message: { id: 'i', durationMs: 256, rule: 'r', subject: '', comment: 'c' },
+    frame: frame(`
+      2744 0000 0000001f 0001 61 00
+      02 69  0000000000000100  02 72  01  02 63  00`)
+  },
+  {
     api: apis.drainBroker,
     version: 0,
     correlationId: 19,
@@ -1564,6 +1584,30 @@ export const responses: readonly GoldenResponse[] = [
     frame: frame(`
       00000015 00 00000000 0000
       03 6f6e 07 557365723a62 04 3a3a31 02 6c 06 504c41494e 01 00`)
+  },
+  {
+    api: apis.describeHistory,
+    version: 0,
+    correlationId: 30,
+    message: { errorCode: 0, lastMs: 32, stepMs: 16, series: [{ name: 'x', key: 'k', values: records }], omitted: 1 },
+    frame: frame(`
+      0000001e 00 00000000 0000 00 0000000000000020 00000010
+      02  02 78  02 6b  05 deadbeef  00 | one series
+      00000001 00`)
+  },
+  {
+    api: apis.testWebhooks,
+    version: 0,
+    correlationId: 32,
+    message: {
+      errorCode: 0,
+      broker: 'b',
+      webhooks: [{ name: 'n', format: 'f', waiting: 2, lastSuccessMs: -1, error: 'e' }]
+    },
+    frame: frame(`
+      00000020 00 00000000 0000 00 02 62
+      02  02 6e  02 66  00000002  ffffffffffffffff  02 65  00 | one webhook
+      00`)
   },
   {
     api: apis.drainBroker,
