@@ -67,8 +67,8 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   admin: {
     title: 'Administration',
-    about: '`client.admin()` manages topics, consumer groups, users, ACLs and quotas.',
-    types: ['Admin']
+    about: '`client.admin()` manages topics, consumer groups, users, ACLs, quotas and alerts.',
+    types: ['Admin', 'Alert']
   },
   diagnostics: {
     title: 'Diagnostics',

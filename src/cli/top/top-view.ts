@@ -13,7 +13,7 @@ type Column = readonly [series: SeriesName, head: string, format: (value: number
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
 const count = (value: number): string =>
   value < 10_000 ? String(Number(value.toFixed(value < 10 ? 1 : 0))) : compact.format(value)
-const bytes = (value: number): string => formatBytes(Math.round(value))
+const bytes = (value: number): string => formatBytes(Math.round(value)).replace(/(?<=\d{3})\.\d/, '')
 const age = (seconds: number): string => seconds < 1 ? '0s' : spanAsText(1000 * seconds)
 
 /** The rows are sorted by their columns, from left to right. A narrow terminal loses the last columns. */
@@ -21,8 +21,8 @@ const sections = {
   topics: [
     ['topic.messagesIn', 'in/s', count],
     ['topic.messagesOut', 'read/s', count],
-    ['topic.bytesIn', 'bytes in/s', bytes],
-    ['topic.bytesOut', 'out/s', bytes],
+    ['topic.bytesIn', 'recv/s', bytes],
+    ['topic.bytesOut', 'sent/s', bytes],
     ['topic.logBytes', 'size', bytes],
     ['topic.pending', 'delayed', count]
   ],
@@ -88,8 +88,8 @@ export function snapshotOf (
   return { topics: rowsOf(topics), groups: rowsOf(groups), tubes: rowsOf(tubes), alerts, incomplete }
 }
 
-const cellWidth = 11
-const nameWidthMin = 14
+const cellWidth = 10
+const nameWidthMin = 20
 const alertLinesMax = 3
 
 /** Returns the lines that fit the screen, or without a screen all lines in plain text. */
@@ -113,13 +113,13 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
   const names = only === undefined ? sectionNames : [only]
   const heights = share(rows - head.length - 2 * names.length - 1, names.map(name => snapshot[name].length || 1))
   const longest = names.flatMap(name => snapshot[name]).reduce(
-    (most, { name }) => Math.max(most, String(name).length),
+    (most, { name }) => Math.max(most, widthOf(printable(String(name)))),
     0
   )
   const cellsMax = Math.max(...names.map(name => sections[name].length))
   const nameWidth = Math.max(nameWidthMin, Math.min(longest, columns - cellsMax * cellWidth))
   const lineOf = (name: string, cells: readonly string[]): string =>
-    cut(printable(name), screen === undefined ? Infinity : nameWidth).padEnd(nameWidth) +
+    padded(cut(printable(name), screen === undefined ? Infinity : nameWidth), nameWidth) +
     cells.slice(0, Math.max(1, (columns - nameWidth) / cellWidth)).map(cell => cell.padStart(cellWidth)).join('')
   const body = names.flatMap((name, index) => {
     const [all, own] = [snapshot[name], sections[name] as readonly Column[]]
@@ -159,5 +159,14 @@ function share (lines: number, wanted: readonly number[]): number[] {
   return heights
 }
 
-const cut = (text: string, width: number): string =>
-  text.length <= width ? text : `${text.slice(0, width - 1).toWellFormed()}…`
+/** The characters that take two cells of a terminal. */
+const wide = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{Emoji_Presentation}]/gu
+const widthOf = (text: string): number => [...text].length + (text.match(wide)?.length ?? 0)
+const padded = (text: string, width: number): string => text + ' '.repeat(Math.max(0, width - widthOf(text)))
+
+function cut (text: string, width: number): string {
+  if (widthOf(text) <= width) return text
+  const kept = [...text].slice(0, width - 1)
+  while (kept.length > 0 && widthOf(kept.join('')) >= width) kept.pop()
+  return `${kept.join('')}…`
+}

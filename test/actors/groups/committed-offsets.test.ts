@@ -327,10 +327,16 @@ t.test('all offsets are listed, with the topics that members read, as far as the
   const list = (partitionsMax: number): object => kit.ask('committed-listed', { kind: 'list-committed', partitionsMax })
   const g = {
     groupId: 'g',
+    members: 1,
     subscribed: ['read'],
     topics: [{ id: 'read', offsets: [[3, 8]] }, { id: 'left', offsets: [[3, 8]] }]
   }
-  const alone = { groupId: 'alone', subscribed: null, topics: [{ id: 'read', offsets: [[0, 5], [1, 5], [2, 5]] }] }
+  const alone = {
+    groupId: 'alone',
+    members: 0,
+    subscribed: null,
+    topics: [{ id: 'read', offsets: [[0, 5], [1, 5], [2, 5]] }]
+  }
   t.match(list(5), { groups: [g, alone], omitted: 0 })
   t.match(list(4), { groups: [g], omitted: 1 })
   t.match(list(3), { groups: [g], omitted: 1 })
