@@ -100,7 +100,8 @@ export class GroupWatch {
       }
       await pause()
     }
-    return this.#ends = ends
+    this.#ends = ends
+    return ends
   }
 }
 

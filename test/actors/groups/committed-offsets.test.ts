@@ -342,6 +342,6 @@ t.test('all offsets are listed, with the topics that members read, as far as the
   t.match(list(3), { groups: [g], omitted: 1 })
   t.match(list(1), { groups: [], omitted: 2 })
   kit.leave({ memberId, instanceId: null })
-  t.match(list(2), { groups: [{ ...g, subscribed: null }] }, 'whoever comes next may read all of them')
+  t.match(list(2), { groups: [{ ...g, members: 0, subscribed: null }] }, 'whoever comes next may read all of them')
   t.end()
 })
