@@ -5,7 +5,8 @@ import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
 import { readsOf } from '../actors/pending/reads.ts'
-import { TurnShare } from '../actors/pending/turn-share.ts'
+import type { TurnShare } from '../actors/pending/turn-share.ts'
+import { deliveryShare } from './delivery-share.ts'
 import { GuardedDate } from '../actors/timing-wheel/guarded-date.ts'
 import { JoinCapacity } from '../actors/partition/join-capacity.ts'
 import { Partition, type PartitionMetrics } from '../actors/partition/partition.ts'
@@ -92,7 +93,7 @@ export class PartitionFactory {
     this.date = new GuardedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
     this.#retention = new RetentionReport(options)
     this.#stalls = new StallWatch(options.logger)
-    this.#share = new TurnShare(() => options.context.system.turn)
+    this.#share = deliveryShare(options.context)
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
   }
 

@@ -83,7 +83,7 @@ t.test('who has forgotten its times is told nothing, and its entries go', async 
 t.test('the entries of many who left at once go together', async t => {
   const thread = new Thread()
   const owners = Array.from({ length: 100 }, (_, i) => 10 + i)
-  for (const owner of owners) thread.add(owner, Array.from({ length: 1000 }, () => 1_000_000))
+  for (const owner of owners) thread.add(owner, Array.from({ length: 200 }, () => 1_000_000))
   for (const owner of owners) thread.tell({ kind: 'wheel-forget', owner })
   thread.run(900)
   t.equal(thread.wheel.entries, 0)
@@ -131,8 +131,8 @@ t.test('a clock that returns from a step back is believed at once', async t => {
 
 t.test('an owner is told when more is due than one turn hands out', async t => {
   const thread = new Thread()
-  thread.add(7, Array.from({ length: 20_000 }, () => 10))
+  thread.add(7, Array.from({ length: 4000 }, () => 10))
   thread.run(20)
-  t.same(thread.told.map(([, items]) => items.length), [10_000, 10_000, 0])
+  t.same(thread.told.map(([, items]) => items.length), [2000, 2000, 0])
   t.same(thread.partial, [true, true, false])
 })

@@ -210,12 +210,15 @@ export class Deliveries {
 
   #pick ({ rows: table }: PendingStore): Delivery | undefined {
     const rows: number[] = []
+    const take = (row: number): void => {
+      this.#share.spend(table.bodyBytes(row), rows.length > 0 && table.id(row) === table.id(rows.at(-1)!) + 1)
+      rows.push(row)
+    }
     // The byte budget of one event loop turn is below the size limit of a batch, so it bounds the batch too.
     while (!this.#share.isSpent) {
       const committed = this.#committed.shift()
       if (committed !== undefined) {
-        rows.push(committed)
-        this.#share.spend(table.bodyBytes(committed))
+        take(committed)
         continue
       }
       const due = this.#due.first
@@ -230,8 +233,7 @@ export class Deliveries {
       this.#due.remove(due)
       if (isStale) continue
       this.#busy.add(row)
-      rows.push(row)
-      this.#share.spend(table.bodyBytes(row))
+      take(row)
     }
     const bytes = rows.reduce((sum, row) => sum + recordBytesMax(table.bodyBytes(row)), 0)
     return rows.length === 0 ? undefined : { rows, bodies: [], bytes, isRead: false }

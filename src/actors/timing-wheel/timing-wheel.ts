@@ -9,13 +9,14 @@ import { TimingWheel } from '../../runtime/timing-wheel.ts'
 import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
 
 /**
- * The maximum number of entries delivered, moved or scanned in one turn. That takes a few milliseconds, after which
- * other actors get to run.
+ * The maximum number of entries delivered, moved or scanned in one turn. With the owners' work on the due ones, that
+ * takes one or two milliseconds, after which other actors get to run.
  */
-const entriesMax = 10_000
+const entriesMax = 2000
 /**
  * The wheel releases unused memory only while it holds at most this many entries. Shrinking cannot be spread over
- * several turns, and at this size it takes a few milliseconds.
+ * several turns, and at this size it takes up to 20 ms. So it waits while entries are due in every millisecond, as in a
+ * burst that is about to empty the wheel anyway.
  */
 const shrinkEntriesMax = 100_000
 /** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
@@ -119,7 +120,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     }
     if (!isPartial) this.#due.clear()
     if (this.#needsSweep) this.#sweep()
-    else this.#wheel.shrink(shrinkEntriesMax)
+    else this.#wheel.shrink(this.#wheel.nextDue > nowMs + 1 ? shrinkEntriesMax : entriesMax)
     this.#sleep(isPartial || this.#needsSweep ? 0 : this.#wheel.nextDue - nowMs, out, now)
     return isDue || this.#wheel.nextDue <= nowMs
   }

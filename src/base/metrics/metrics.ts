@@ -429,6 +429,13 @@ export class MetricRow {
     return this.#words[metric.slot + index]!
   }
 
+  /** Returns the sum of a counter over all its label values. */
+  sum (metric: Metric): number {
+    let sum = 0
+    for (let index = 0; index < metric.width; index++) sum += this.at(metric, index)
+    return sum
+  }
+
   /** Zeroes the gauges and keeps the counters. A thread calls this when it takes over the row of a dead thread. */
   resetGauges (): void {
     for (const metric of metricList) {

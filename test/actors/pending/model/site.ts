@@ -351,7 +351,7 @@ export class Site implements PendingReplica {
           ),
         closeFiles: () => {}
       },
-      share: new TurnShare(() => this.#turn, 1)
+      share: new TurnShare(() => this.#turn, () => 1)
     })
   }
 
