@@ -4,7 +4,7 @@ import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { ListenerConfig } from '../base/config/listeners.ts'
-import type { ActorId } from '../base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { LoggerOptions } from '../base/logging/logger.ts'
 import type { HostPort } from '../base/address.ts'
 import type { Membership } from '../discovery/membership.ts'
@@ -30,6 +30,12 @@ export const groupsId = (threads: number): ActorId => threads + 2 as ActorId
 export const wheelId = (threads: number, thread: number): ActorId => threads + 3 + thread as ActorId
 export const peersId = (threads: number, thread: number): ActorId => 2 * threads + 3 + thread as ActorId
 
+/**
+ * The thread of the job queue's partition. All other threads serve the job clients, whose sockets would take two thirds
+ * of this thread's time.
+ */
+export const jobsThread = 0 as ThreadIndex
+
 export type ReactorSpec =
   { readonly type: 'network' } |
   { readonly type: 'votes' } |
@@ -48,6 +54,8 @@ export type ReactorSpec =
     readonly port: number
     readonly reusePort: boolean
     readonly optional?: boolean
+    /** Set for one of the threads that share the port, which then logs and counts for all of them. */
+    readonly isFirst?: boolean
     readonly ofThread?: boolean
   } |
   { readonly type: 'partition' } & PartitionSpec

@@ -14,7 +14,7 @@ import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
-import { createMetrics, MetricRow, metrics } from '../base/metrics/metrics.ts'
+import { createMetrics, MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
@@ -212,7 +212,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       throw error
     }
     const firstThread = new MetricRow(words, 1)
-    const servesJobs = firstThread.at(metrics.jobListeners) > 0
+    const servesJobs = metricRows(words).some(row => row.at(metrics.jobListeners) > 0)
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)
     const { address, port, threadPorts } = bound[0]!
     let closing: Promise<void> | undefined

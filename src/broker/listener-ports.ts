@@ -6,7 +6,7 @@ import type { BrokerConfig } from '../base/config/config.ts'
 import { defaultJobsListenerName, defaultListenerName } from '../base/config/listener-names.ts'
 import { type ListenerConfig, listenersOf } from '../base/config/listeners.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import { holdPort, reservePort } from '../net/listener.ts'
+import { claimSharing, holdPort, reservePort } from '../net/listener.ts'
 import { jobsPortTaken } from './log-lines/jobs-port.ts'
 
 const portMax = 65_535
@@ -18,13 +18,15 @@ export interface ReservedListener {
   readonly threadPorts: readonly number[]
   /** Whether the broker runs without this listener if another program takes its port. */
   readonly isOptional: boolean
+  /** Whether only one thread may listen, because another broker may be about to use the port. */
+  readonly isExclusive?: boolean
 }
 
 export interface ReserveOptions {
   readonly threads: number
   /** Whether the broker may start without `jobs_port`. */
   readonly mayMissJobs: boolean
-  /** Collects the ports that the system chose, because seconds may pass before the threads listen on them. */
+  /** Collects the holds and claims on ports, because seconds may pass before the threads listen on them. */
   readonly heldPorts: DisposableStack
   readonly logger: Logger
 }
@@ -57,10 +59,15 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       if (bind.port !== 0 && owners.get(bind.port) !== ownerName(listener)) {
         throw Object.assign(new Error(`${owners.get(bind.port)} has it`), { code: 'EADDRINUSE', port: bind.port })
       }
+      // Brokers on one machine get their own Kafka ports, but often keep the default port for jobs. The claim comes
+      // first, so that a broker that has just given it up is already listening when the port is checked. With two
+      // threads, only one listens anyway.
+      const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
+        heldPorts.use(await claimSharing(bind.port)) === undefined
       const port = await reserve(bind.port)
       const threadPorts: number[] = []
       for (const wanted of wantedThreadPorts(listener, threads, owners)) threadPorts.push(await reserve(wanted))
-      reserved.push({ config: listener, port, threadPorts, isOptional })
+      reserved.push({ config: listener, port, threadPorts, isOptional, isExclusive })
     } catch (error) {
       if (!isOptional || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
       logger.warn({ port: bind.port }, jobsPortTaken)

@@ -1,4 +1,4 @@
-/** Creates the beanstalkd server, on the thread that listens for its clients. */
+/** Creates the beanstalkd server of a thread. */
 import { hostname, machine, version as osVersion } from 'node:os'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
@@ -8,12 +8,18 @@ import type { Descriptors } from '../disk/descriptors.ts'
 import type { Admit } from '../net/beanstalk/admission.ts'
 import { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
-import type { ReactorInit } from './actor-specs.ts'
+import { networkId, type ReactorInit } from './actor-specs.ts'
 import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
 import type { ClientSockets } from '../net/client-socket.ts'
 
-/** The memory for job bodies that are being received or are in flight to the leader. */
+/**
+ * The memory for job bodies that are being received or are in flight to the leader, and the number of tubes that
+ * clients may refer to. The threads divide both, but each gets a minimum, because clients are not spread evenly.
+ */
 const memoryBytes = 64 << 20
+const threadMemoryBytesMin = 16 << 20
+const tubesMax = 100_000
+const threadTubesMin = 10_000
 
 export interface OpenJobsOptions {
   readonly init: ReactorInit
@@ -43,12 +49,16 @@ export function openJobs (
     total
   }: OpenJobsOptions
 ): JobsServer {
+  const { threads } = init
+  const others = Array.from({ length: threads }, (_, thread) => networkId(thread)).filter(id => id !== gateway.self)
+  const leader = new JobsLeader(gateway, random, logger, others)
   const server = new JobsServer(
     {
       connectionsMax: init.config.maxConnections,
       descriptorShortage: descriptor => descriptors?.shortageAt(descriptor),
       jobBytesMax: init.config.jobsMaxBytes,
-      memoryBytes,
+      memoryBytes: Math.max(threadMemoryBytesMin, Math.floor(memoryBytes / threads)),
+      tubesMax: Math.max(threadTubesMin, Math.floor(tubesMax / threads)),
       process: {
         id: init.incarnation.toString(16).padStart(16, '0'),
         host: { name: hostname(), os: osVersion(), platform: machine() }
@@ -57,11 +67,15 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: new JobsLeader(gateway, random, logger), metrics, logger, sockets, admit }
+    { port: leader, metrics, logger, sockets, admit }
   )
   gateway.security?.onChange(({ acls }) => {
     if (acls) server.checkRights()
   })
+  gateway.reportTubes = done => {
+    server.tubes.tell()
+    leader.confirmTubes(done)
+  }
   gateway.attach(server)
   return server
 }

@@ -23,7 +23,7 @@ export interface ListenerParts {
  * @throws Unstartable  if a thread's own port is taken at the start
  */
 export async function openListener (
-  { host, port, reusePort, optional, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
+  { host, port, reusePort, optional, isFirst, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
   parts: ListenerParts
 ): Promise<{ close(): void } | undefined> {
   const { config, ports, logger, accept, isStart } = parts
@@ -45,7 +45,7 @@ export async function openListener (
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     if (optional === true) {
-      logger.warn({ port }, jobsPortTaken)
+      if (isFirst === true) logger.warn({ port }, jobsPortTaken)
       return undefined
     }
     if (ofThread === true && isStart) {

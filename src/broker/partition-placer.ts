@@ -9,8 +9,9 @@ import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { Placer as PartitionPlacer } from '../actors/controller/options.ts'
 import type { Effect, Post } from '../base/effect.ts'
 import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
+import { jobsTopic } from '../base/domain/internal-topics.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import { partitionName, type ReactorSpec } from './actor-specs.ts'
+import { jobsThread, partitionName, type ReactorSpec } from './actor-specs.ts'
 import { stoppedBeforeStart } from '../runtime/actor-lifecycle.ts'
 import type { Placer } from '../runtime/program.ts'
 
@@ -55,7 +56,8 @@ export function partitionPlacer (placer: Placer, logger: Logger, files: {
           partitions.map(async spec =>
             await placer.place(
               partitionName(topicId, spec.partition),
-              { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec
+              { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec,
+              spec.topic === jobsTopic.name ? jobsThread : undefined
             )
           )
         )

@@ -7,6 +7,7 @@ import type { ActorSpec, Placer } from '../runtime/program.ts'
 import {
   controllerName,
   groupsName,
+  jobsThread,
   listenerName,
   peersName,
   type ReactorSpec,
@@ -42,20 +43,25 @@ export async function placeActors (
       { type: 'peers', listen: thread < sharing ? { ...raft.bind, reusePort: sharing > 1 } : undefined },
       thread
     ]),
-    // Only one thread listens for job clients, because a shared port could also be shared with another broker.
-    ...listeners.flatMap(listener => listenerActors(listener, listener.config.protocol === 'jobs' ? 1 : sharing))
+    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads)))
   ]
   await Promise.all(others.map(place))
 }
 
-/** @param sharing  the number of threads that listen on the listener's own port */
-function listenerActors ({ config, port, threadPorts, isOptional }: ReservedListener, sharing: number): Placed[] {
+/** Returns the threads that listen on the listener's own port. */
+function listeningThreads ({ config, isExclusive }: ReservedListener, threads: number): number[] {
+  const all = Array.from({ length: threads }, (_, thread) => thread)
+  const wanted = config.protocol === 'jobs' && threads > 1 ? all.filter(thread => thread !== jobsThread) : all
+  return canSharePort && isExclusive !== true ? wanted : wanted.slice(0, 1)
+}
+
+function listenerActors ({ config, port, threadPorts, isOptional }: ReservedListener, sharing: number[]): Placed[] {
   const { name, bind: { host } } = config
   const spec = { type: 'listener', name, host } as const
   return [
-    ...onThreads(sharing, thread => [
+    ...sharing.map((thread, index): Placed => [
       listenerName(name, thread),
-      { ...spec, port, reusePort: sharing > 1, optional: isOptional },
+      { ...spec, port, reusePort: sharing.length > 1, optional: isOptional, isFirst: index === 0 },
       thread
     ]),
     ...threadPorts.map((port, thread): Placed => [

@@ -100,6 +100,8 @@ export function reactorProgram (
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs],
     open: async context => {
+      // The connections and other things that a dead predecessor of this thread had counted are gone.
+      new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
       const security = isOff ? undefined : (await import('./reactor-security.ts')).openSecurity(context, ports)
@@ -438,7 +440,7 @@ class Reactor {
     const accept = this.#tls?.before(config, serve) ?? serve
     const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
-    if (config.protocol === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
+    if (config.protocol === 'jobs' && spec.isFirst === true) this.#metrics.set(metrics.jobListeners, 1)
     this.#listeners.push(listener)
     return { receive: () => {}, close: async () => listener.close() }
   }

@@ -17,9 +17,10 @@ const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', idleReason, stopReason]
 export function rejectionOf (
   handle: unknown,
   count: number,
-  { connectionsMax, descriptorShortage }: ConnectionCapacity
+  { connectionsMax, descriptorShortage }: ConnectionCapacity,
+  scope = 'on this thread'
 ): string | undefined {
-  if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} on this thread`
+  if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} ${scope}`
   const { fd } = handle as { readonly fd?: number }
   return fd === undefined ? undefined : descriptorShortage?.(fd)
 }

@@ -56,9 +56,8 @@ t.test('the jobs of a broker that stops are ready when it starts again', async t
   let text = ''
   while (!text.endsWith('hello\r\n')) text += String((await once(worker, 'data'))[0])
   await broker.close()
-  const again = await startBroker(settings)
-  t.teardown(() => again.close())
-  t.match(await play(jobsPort, 'a reserve-with-timeout 0'), /RESERVED 1 5/)
+  await using again = await startBroker(settings)
+  t.match(await play(again.jobsPort, 'a reserve-with-timeout 0'), /RESERVED 1 5/)
 })
 
 t.test('the metrics page shows each tube', async t => {

@@ -55,7 +55,7 @@ t.test('a standalone broker with security off', async t => {
   t.same(await threadsWith(/valibot/), [true, false, false], 'only the main thread parses settings')
   const unusedConsole = /hono|\/src\/console\/|console-gate\.ts|^node:http$/
   t.same(await loaded(unusedConsole), [[], [], []], 'loads nothing for a console that is not used')
-  t.same(await threadsWith(/jobs-server\.ts/), [false, true, false], 'only one thread loads the beanstalkd server')
+  t.same(await threadsWith(/jobs-server\.ts/), [false, false, true], "the job queue's thread serves no job clients")
 
   t.same(await admin.listUsers(), [], 'serves a security request')
   t.match((await loaded(security)).flat().join(), /security-routes/, 'and loads its handler then')

@@ -41,11 +41,14 @@ const retryMsMax = 10_000
  * are given up one check after the change is seen, so a leader that hands over has this long to respond.
  */
 const watchMs = 250
+/** How long a request waits for other threads to report their tubes. It then goes ahead with their earlier reports. */
+const reportMsMax = 5000
 
 export class JobsLeader implements JobsPort, TimeWaiter {
   readonly self: ActorId
   readonly #gateway: Gateway
   readonly #logger: Logger
+  readonly #others: readonly ActorId[]
   #token: number
   /** The term of the last known leader, which has been sent {@link #tubes}. */
   #term = 0
@@ -65,7 +68,9 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #movedTerm = 0
   #attempts = 0
 
-  constructor (gateway: Gateway, random: RandomSource, logger: Logger) {
+  /** @param others  the network actors of this broker's other threads */
+  constructor (gateway: Gateway, random: RandomSource, logger: Logger, others: readonly ActorId[] = []) {
+    this.#others = others
     this.#gateway = gateway
     this.#logger = logger
     // Random ids make collisions across restarts negligible.
@@ -91,6 +96,32 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   ask (requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
+    if (request.kind === 'list-tubes' || request.kind === 'pause-tube') {
+      this.#afterReports(() => this.#begin(requester, part, request, waitMs))
+    } else this.#begin(requester, part, request, waitMs)
+  }
+
+  /** Calls back when the leader has handled the tubes that this thread has sent so far, or cannot be reached. */
+  confirmTubes (done: () => void): void {
+    // Any request would do, as it takes the same path. This one changes nothing.
+    this.#begin({ onReply: done }, 0, { kind: 'list-tubes', tube: 'default', limit: 1 }, 0)
+  }
+
+  /**
+   * Calls back when the other threads have reported their tubes. They respond to `use` and `watch` without waiting for
+   * the leader, yet a later command of any client must find the tube.
+   */
+  #afterReports (done: () => void): void {
+    let left = this.#others.length
+    if (left === 0) return done()
+    for (const other of this.#others) {
+      this.#gateway.call(other, { kind: 'report-tubes' }, reportMsMax, () => {
+        if (--left === 0) done()
+      })
+    }
+  }
+
+  #begin (requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
     const attempt = new JobAttempt(this, requester, part, request, waitMs)
     attempt.number = ++this.#attempts
     if (this.#waiting.length > 0) this.#waiting.push(attempt)

@@ -39,11 +39,14 @@ const backlogShare = 4
 /** `stats` shows only the commands that beanstalkd's own statistics have, which come first. */
 const shownCommands = jobCommands.indexOf('reserve-job')
 
+/** `connectionsMax` limits the job clients of all threads together. */
 export interface JobsServerOptions extends ConnectionCapacity {
   /** The maximum size of a job body. */
   readonly jobBytesMax: number
   /** The memory for job bodies that are being received or are in flight to the leader. */
   readonly memoryBytes: number
+  /** The most tubes that all clients of the thread together may refer to. */
+  readonly tubesMax: number
   readonly process: Pick<ProcessStats, 'id' | 'host'>
   /** Returns the uptime of the process. */
   uptimeSeconds(): number
@@ -86,7 +89,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.port = parts.port
     this.pool = new FramePool(options.memoryBytes)
     this.backlog = new Backlog(backlogShare * options.memoryBytes)
-    this.tubes = new TubeReferences(parts.port)
+    this.tubes = new TubeReferences(parts.port, options.tubesMax)
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options
@@ -100,7 +103,8 @@ export class JobsServer implements ProtocolServer, SessionHost {
     const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.port, () => session.dirty())
     const rejection = this.isDraining
       ? stopReason
-      : admission?.rejection ?? rejectionOf(handle, this.#sessions.size, this.#options)
+      : admission?.rejection ??
+        rejectionOf(handle, this.#options.total(metrics.jobConnections), this.#options, 'for jobs')
     const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
@@ -116,13 +120,13 @@ export class JobsServer implements ProtocolServer, SessionHost {
     const caller = admission?.caller ?? anonymousCaller(originOf(session.connection, listener.name))
     this.#sessions.set(session, { caller, throttle: admission?.throttle, meter: new TrafficMeter(this.port.now) })
     this.metrics.add(metrics.jobConnectionsOpened)
-    this.metrics.set(metrics.jobConnections, this.#sessions.size)
+    this.metrics.add(metrics.jobConnections)
     if (rejection !== undefined) session.connection.destroy(rejection)
   }
 
   closed (session: Session): void {
     this.#sessions.delete(session)
-    this.metrics.set(metrics.jobConnections, this.#sessions.size)
+    this.metrics.add(metrics.jobConnections, -1)
     logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
   }
 

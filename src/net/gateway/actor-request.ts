@@ -5,10 +5,15 @@ import type { JobRequest } from '../../actors/jobs/messages.ts'
 import type { PartitionRequest } from '../../actors/partition/messages.ts'
 import type { TransactionRequest, WriteMarkers } from '../../actors/transactions/messages.ts'
 import type { AskPartition } from '../../replica/link-messages.ts'
-import type { RequestBody } from '../../runtime/actor.ts'
+import type { Request, RequestBody } from '../../runtime/actor.ts'
 import type { ClientsRequest } from './client-reports.ts'
 import type { QueryMonitor } from './monitor-queries.ts'
 import type { ReportSecurity } from './security-report.ts'
+
+/** Asks the network actor of another thread to send its job clients' tubes to the leader, and to reply afterwards. */
+export interface ReportTubes extends Request {
+  readonly kind: 'report-tubes'
+}
 
 export type ActorRequest = RequestBody<
   PartitionRequest |
@@ -20,5 +25,6 @@ export type ActorRequest = RequestBody<
   AskPartition |
   ClientsRequest |
   QueryMonitor |
-  ReportSecurity
+  ReportSecurity |
+  ReportTubes
 >

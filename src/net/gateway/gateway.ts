@@ -32,7 +32,7 @@ import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
 import type { WriteBatch } from '../write-batch.ts'
 import type { Logins } from '../login/logins.ts'
-import type { ActorRequest } from './actor-request.ts'
+import type { ActorRequest, ReportTubes } from './actor-request.ts'
 import { type ClientsReply, type ClientsRequest, type ConnectedClient, respondAboutClients } from './client-reports.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
@@ -143,6 +143,8 @@ export class Gateway implements Actor {
   logins: Logins | undefined
   /** Undefined if security is off. */
   quotas: Quotas | undefined
+  /** Calls back when the job queue's leader knows the tubes of this thread's clients. Set by the first job client. */
+  reportTubes: ((done: () => void) => void) | undefined
   /** Set while a server handles a request of a client whose connection can move to another thread. */
   tally: RequestTally | undefined
   /** The history and the alerts. Set only on thread 0, and only if they are on. */
@@ -252,6 +254,9 @@ export class Gateway implements Actor {
       case 'query-monitor':
         this.#queryMonitor(message as QueryMonitor)
         break
+      case 'report-tubes':
+        this.#reportTubes(message as ReportTubes)
+        break
       case 'network-timer':
         ;(message as NetworkTimer).waiter.timeUp()
         break
@@ -300,6 +305,12 @@ export class Gateway implements Actor {
       this.tell<MonitorResponded>(replyTo, { kind: 'monitor-responded', correlation, body })
     if (this.monitor === undefined) respond(null)
     else this.monitor.respond(query).then(respond, () => this.tell(replyTo, undeliverable(correlation, 'restarting')))
+  }
+
+  #reportTubes ({ replyTo, correlation }: ReportTubes): void {
+    const done = (): void => this.tell<Reply>(replyTo, { kind: 'tubes-reported', correlation })
+    if (this.reportTubes === undefined) done()
+    else this.reportTubes(done)
   }
 
   // ---- requests
