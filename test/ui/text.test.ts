@@ -11,9 +11,9 @@ import { visible } from '../../src/ui/text/visible.ts'
 const awkward = '-it\'s $(echo x) `y` "z" \\n 100%d !! <b>\n\r\u001b[2J\u202egpj.7\u200b\u{e0041}é😀'
 
 t.test('hidden characters become visible, and ordinary text stays', async t => {
-  t.equal(visible('a\0b\u001b\u007f\u202ec\ud800\ufeff'), 'a␀b␛‹U+007F›‹U+202E›c‹U+D800›‹U+FEFF›')
-  t.equal(visible('a\n\tb\r'), 'a␊␉b␍')
-  t.equal(visible('a\n\tb\r', { keepsLines: true }), 'a\n\tb␍')
+  t.equal(visible('a\0b\u001b\u007f\u202ec\ud800\ufeff'), 'a‹NUL›b‹ESC›‹U+007F›‹U+202E›c‹U+D800›‹U+FEFF›')
+  t.equal(visible('a\n\tb\r'), 'a‹LF›‹TAB›b‹CR›')
+  t.equal(visible('a\n\tb\r', { keepsLines: true }), 'a\n\tb‹CR›')
   t.equal(visible('<b>é שלום 👩\u200d💻'), '<b>é שלום 👩\u200d💻')
   t.equal(visible('ad\u200dmin'), 'ad‹U+200D›min')
 })

@@ -30,9 +30,15 @@ export function announce (text: string, tone: Tone = 'good'): void {
 
 export function Overlays (): VNode {
   const shown = useStore(toast)
+  const toasts = useRef<HTMLDivElement>(null)
+  // A popover that is shown anew lies above an open drawer.
+  useLayoutEffect(() => {
+    toasts.current!.togglePopover(false)
+    toasts.current!.togglePopover(true)
+  }, [shown])
   return <>
     {useStore(current)}
-    <div class='toasts' role='status'>
+    <div ref={toasts} popover='manual' class='toasts' role='status'>
       {shown && <p class={shown.tone}>
         <Icon name={shown.tone} />
         {shown.text}

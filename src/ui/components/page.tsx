@@ -141,7 +141,8 @@ function showCommands (): void {
     <Dialog title='This view as commands' kind='wide'>
       <div class='body'>
         <p class='muted'>
-          The console uses only the HTTP API, which the <a href='/api/v1/openapi.json'>OpenAPI document</a> describes.
+          The console uses only the HTTP API, which the <a href='/api/v1/openapi.json'>OpenAPI document</a>{' '}
+          describes. With your own certificate authority, add <code>--cacert</code> and its file.
         </p>
         {[...new Map(calls.map(call => [urlOf(call), call]))].map(([url, call]) => <Command key={url} call={call} />)}
       </div>

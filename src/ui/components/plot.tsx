@@ -45,7 +45,7 @@ export function Plot ({ label, timesMs, lines, format }: {
           {
             ...axis,
             size: 26,
-            space: 80,
+            space: 56,
             grid: { show: false },
             values: (_plot, ticks, _axis, _space, stepMs) =>
               ticks.map(ms => dateTime(ms).slice(11, stepMs < 60_000 ? 19 : 16))

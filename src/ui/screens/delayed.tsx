@@ -104,7 +104,10 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
               },
               { title: 'Due at', width: 170, isMinor: true, cell: message => dateTime(message.dueMs) },
               numberColumn('Size', message => message.bytes, { width: 88, format: bytes, isMinor: true }),
-              actionsColumn(196, message => <Actions topic={topic} message={message} />)
+              {
+                ...actionsColumn<DelayedMessage>(196, message => <Actions topic={topic} message={message} />),
+                isMinor: true
+              }
             ]} />
           <Pager cursor={cursor} />
         </>}

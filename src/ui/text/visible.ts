@@ -9,12 +9,12 @@ const hiddenOrJoiner = new RegExp(
   'gu'
 )
 
-/** Shows ASCII controls as their pictures (␀) and other hidden characters by number (‹U+202E›). */
+const names: Readonly<Record<string, string>> = { '\0': 'NUL', '\t': 'TAB', '\n': 'LF', '\r': 'CR', '\u001b': 'ESC' }
+
+/** Shows a hidden character by its name or number, such as ‹LF› or ‹U+202E›. Many fonts lack the control pictures. */
 export function visible (text: string, { keepsLines = false } = {}): string {
   return text.replace(hiddenOrJoiner, (character, joiner: string | undefined) => {
     if (joiner !== undefined || (keepsLines && (character === '\n' || character === '\t'))) return character
-    const code = character.codePointAt(0)!
-    if (code < 0x20) return String.fromCodePoint(0x2400 + code)
-    return `‹U+${code.toString(16).toUpperCase().padStart(4, '0')}›`
+    return `‹${names[character] ?? `U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`}›`
   })
 }

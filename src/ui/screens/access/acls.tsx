@@ -8,6 +8,7 @@ import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, Table } from '../../components/table.tsx'
 import { useAddress } from '../../data/address.ts'
 import { api } from '../../data/api.ts'
+import { useMe } from '../../data/me.ts'
 import { useList, usePolled } from '../../data/polling.ts'
 import { plural, sentence } from '../../text/format.ts'
 
@@ -45,7 +46,13 @@ const principalOf = (name: string): string => name.includes(':') ? name : `User:
 /** With `topic`, lists only the ACLs that apply to it. */
 export function Acls ({ topic }: { topic?: string }): VNode {
   const query = topic === undefined ? {} : { resourceType: 'Topic', resourceName: topic, patternType: 'match' } as const
-  const acls = useList(api('GET /acls', { query }))
+  const isOff = useMe().mode === 'off'
+  const acls = useList(isOff ? undefined : api('GET /acls', { query }))
+  if (isOff) {
+    return <Card>
+      <Empty icon='shield' title='ACLs need security'>Turn it on, then say here who may read and write what.</Empty>
+    </Card>
+  }
   return <Card>
     <div class='toolbar'>
       <Filter label='Filter ACLs' />

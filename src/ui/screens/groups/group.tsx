@@ -77,7 +77,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
           value: readerOf,
           cell: row => readerOf(row) ?? <span class='muted'>No member</span>
         },
-        { title: 'Progress', width: 146, isMinor: true, cell: row => <Progress partition={row} /> },
+        { title: 'Progress', width: 132, isMinor: true, cell: row => <Progress partition={row} /> },
         numberColumn('Committed', row => row.committed, { isMinor: true }),
         numberColumn('End', row => row.end, { width: 100, isMinor: true }),
         ...lagColumns<Partition>(),
