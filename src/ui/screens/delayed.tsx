@@ -140,7 +140,12 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
               }} />
             <div class='part'>
               <h3>History</h3>
-              <ol class='steps'>{history.map((step, index) => <li key={index}>{sentence(step)}</li>)}</ol>
+              <ol class='steps'>
+                {history.map((step, index) => <li key={index}>{sentence(step)}</li>)}
+                {state === 'waiting' && <li>
+                  It is due <Time ms={dueMs} />.
+                </li>}
+              </ol>
             </div>
           </>}
       </Loaded>

@@ -117,7 +117,7 @@ function Halves (): VNode {
   )
   return <Card
     title='Half messages'
-    hint='Each waits for its producer to commit or roll back. One whose producer gives no answer is in doubt, and you must decide it.'
+    hint='Each waits for its producer. If that gives no answer, the message is in doubt, and you must decide.'
     actions={
       <Segments
         label='Half messages to show'

@@ -4,10 +4,8 @@
 export const hiddenCharacters = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu
 
 /** A zero-width joiner between two pictographs is part of one emoji. */
-const hiddenOrJoiner = new RegExp(
-  `(?<=[\\p{Extended_Pictographic}\\p{Emoji_Modifier}]\\uFE0F?)(\\u200D)(?=\\p{Extended_Pictographic})|${hiddenCharacters.source}`,
-  'gu'
-)
+const emojiJoiner = /(?<=[\p{Extended_Pictographic}\p{Emoji_Modifier}]\uFE0F?)(\u200D)(?=\p{Extended_Pictographic})/u
+const hiddenOrJoiner = new RegExp(`${emojiJoiner.source}|${hiddenCharacters.source}`, 'gu')
 
 const names: Readonly<Record<string, string>> = { '\0': 'NUL', '\t': 'TAB', '\n': 'LF', '\r': 'CR', '\u001b': 'ESC' }
 

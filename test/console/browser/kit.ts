@@ -71,7 +71,7 @@ export class Tab {
     const tab = new Tab(await context.newPage())
     const { page } = tab
     await page.addInitScript(
-      "addEventListener('securitypolicyviolation', event => console.error(`CSP: ${event.violatedDirective} ${event.blockedURI}`))"
+      "addEventListener('securitypolicyviolation', event => console.error('CSP', event.violatedDirective))"
     )
     page.on(
       'console',
