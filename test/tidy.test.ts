@@ -111,7 +111,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   hono: ['src/console/'],
   yaml: ['src/base/config/config-file.ts'],
   preact: ['src/ui/'],
-  'preact-iso': ['src/ui/main.tsx', 'src/ui/frame.tsx', 'src/ui/data/address.ts'],
+  'preact-iso': ['src/ui/main.tsx', 'src/ui/frame.tsx', 'src/ui/state/address.ts'],
   '@tanstack/virtual-core': ['src/ui/components/table.tsx'],
   uplot: ['src/ui/components/plot.tsx'],
   commander: ['src/cli/'],
@@ -180,7 +180,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
 }
 /** The same for what needs no import. */
 const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
-  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/data/clock.ts']],
+  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/state/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
   [/\bAtomics\.\w/, ['src/runtime/']]
 ]

@@ -1,6 +1,6 @@
 /** The small parts that every screen uses. */
 import type { ComponentChildren, VNode } from 'preact'
-import { nowMs } from '../data/clock.ts'
+import { nowMs } from '../state/clock.ts'
 import { dateTime, type Known, percent, relative, unknown } from '../text/format.ts'
 import { Icon, type IconName } from './icon.tsx'
 

@@ -1,7 +1,7 @@
 /** Blocks of text that can be copied: commands, errors and message bodies. */
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { curlLogin, useMe } from '../data/me.ts'
+import { curlLogin, useMe } from '../state/me.ts'
 import { type Call, curl } from '../text/command.ts'
 import { Button, type Parent, type Tone } from './basics.tsx'
 

@@ -4,7 +4,7 @@
  */
 import type { VNode } from 'preact'
 import { useId, useLayoutEffect, useRef } from 'preact/hooks'
-import { Store, useStore } from '../data/store.ts'
+import { Store, useStore } from '../state/store.ts'
 import { Button, type Parent, type Tone } from './basics.tsx'
 import { Icon } from './icon.tsx'
 

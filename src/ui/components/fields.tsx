@@ -1,7 +1,7 @@
 /** Form fields. The browser holds their values, so a refresh of the page's data never disturbs typing. */
 import type { ComponentChildren, InputHTMLAttributes, VNode } from 'preact'
 import { useId, useState } from 'preact/hooks'
-import { useAddress } from '../data/address.ts'
+import { useAddress } from '../state/address.ts'
 import type { Parent } from './basics.tsx'
 
 /** The values of a form by field name. Empty fields are left out. */

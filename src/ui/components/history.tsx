@@ -1,9 +1,9 @@
 /** Plots of the samples that the brokers keep. One request serves all plots of a screen. */
 import type { VNode } from 'preact'
 import type { SeriesName } from '../../base/metrics/series.ts'
-import { useAddress } from '../data/address.ts'
-import { api, type Result } from '../data/api.ts'
-import { usePolled } from '../data/polling.ts'
+import { useAddress } from '../state/address.ts'
+import { api, type Result } from '../state/api.ts'
+import { usePolled } from '../state/polling.ts'
 import type { Known } from '../text/format.ts'
 import { Card, Segments } from './basics.tsx'
 import { Loaded } from './page.tsx'

@@ -1,6 +1,6 @@
 /** Turns the pages of a list that is too long to load whole. */
 import type { VNode } from 'preact'
-import { useAddress } from '../data/address.ts'
+import { useAddress } from '../state/address.ts'
 
 /** `cursor` continues the page in view. The browser's history leads to earlier pages. */
 export function Pager ({ cursor }: { cursor: string | null }): VNode | null {

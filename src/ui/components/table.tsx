@@ -2,7 +2,7 @@
 import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } from '@tanstack/virtual-core'
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
-import { useAddress } from '../data/address.ts'
+import { useAddress } from '../state/address.ts'
 import { count, type Known } from '../text/format.ts'
 import { Empty } from './basics.tsx'
 import { Icon } from './icon.tsx'

@@ -7,8 +7,8 @@ import { Input, Row, Select } from '../components/fields.tsx'
 import { Icon } from '../components/icon.tsx'
 import { Loaded, Page, Tabs } from '../components/page.tsx'
 import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
-import { api, type Body, link } from '../data/api.ts'
-import { usePolled } from '../data/polling.ts'
+import { api, type Body, link } from '../state/api.ts'
+import { usePolled } from '../state/polling.ts'
 import { dateTime, duration, plural, sentence } from '../text/format.ts'
 
 const tabs = { firing: 'Firing', past: 'Past', silences: 'Silences', rules: 'Rules', webhooks: 'Webhooks' }

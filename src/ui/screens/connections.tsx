@@ -5,8 +5,8 @@ import { Action, onCluster, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts } from '../components/basics.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../components/table.tsx'
-import { api } from '../data/api.ts'
-import { usePolled } from '../data/polling.ts'
+import { api } from '../state/api.ts'
+import { usePolled } from '../state/polling.ts'
 import { byteRate, bytes, count, duration, plural, unknown } from '../text/format.ts'
 
 export function Connections (): VNode {

@@ -5,7 +5,7 @@ import { Segments } from '../components/basics.tsx'
 import { Brand } from '../components/brand.tsx'
 import { Input, valuesOf } from '../components/fields.tsx'
 import { Failure } from '../components/page.tsx'
-import { loginsOffered, Problem, send } from '../data/request.ts'
+import { loginsOffered, Problem, send } from '../state/request.ts'
 
 export function Login ({ offered }: { offered: readonly string[] }): VNode {
   const [kind, setKind] = useState(offered.includes('password') ? 'password' : 'token')

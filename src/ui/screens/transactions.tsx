@@ -7,9 +7,9 @@ import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
 import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
-import { useAddress } from '../data/address.ts'
-import { api, link, type Result } from '../data/api.ts'
-import { useList, usePolled } from '../data/polling.ts'
+import { useAddress } from '../state/address.ts'
+import { api, link, type Result } from '../state/api.ts'
+import { useList, usePolled } from '../state/polling.ts'
 import { bytes, dateTime, duration } from '../text/format.ts'
 
 export function Transactions (): VNode {

@@ -4,9 +4,9 @@ import type { AuditEntry } from '../../../console/api/schemas/clients.ts'
 import { Badge, Card, Empty, Segments } from '../../components/basics.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { Filter, Table } from '../../components/table.tsx'
-import { useAddress } from '../../data/address.ts'
-import { api } from '../../data/api.ts'
-import { usePolled } from '../../data/polling.ts'
+import { useAddress } from '../../state/address.ts'
+import { api } from '../../state/api.ts'
+import { usePolled } from '../../state/polling.ts'
 import { dateTime } from '../../text/format.ts'
 
 const events = { all: 'All', login: 'Logins', access: 'Refusals', change: 'Changes' }

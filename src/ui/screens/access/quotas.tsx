@@ -6,8 +6,8 @@ import { Card, Empty } from '../../components/basics.tsx'
 import { Input, numberOf, Row, Select, type Values } from '../../components/fields.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
-import { api } from '../../data/api.ts'
-import { useList } from '../../data/polling.ts'
+import { api } from '../../state/api.ts'
+import { useList } from '../../state/polling.ts'
 import { byteRate, type Known, percent, rate } from '../../text/format.ts'
 
 const entityTypes = { user: 'User', clientId: 'Client id', ip: 'Address' }

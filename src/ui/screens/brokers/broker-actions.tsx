@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { type Column, Table } from '../../components/table.tsx'
-import { api, link } from '../../data/api.ts'
+import { api, link } from '../../state/api.ts'
 import { count, plural } from '../../text/format.ts'
 
 export const moveColumns: ReadonlyArray<Column<Move>> = [

@@ -5,7 +5,7 @@ import { Action, onGroup } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api, type Body, link, type Result } from '../../data/api.ts'
+import { api, type Body, link, type Result } from '../../state/api.ts'
 import { count, plural, sum } from '../../text/format.ts'
 
 type Reset = Result<'POST /groups/:group/reset'>

@@ -5,8 +5,8 @@ import { Badge, Card, Empty } from '../../components/basics.tsx'
 import { lagColumns } from '../../components/lag.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { type Column, Filter, numberColumn, Table } from '../../components/table.tsx'
-import { api, link } from '../../data/api.ts'
-import { useList } from '../../data/polling.ts'
+import { api, link } from '../../state/api.ts'
+import { useList } from '../../state/polling.ts'
 import { rate } from '../../text/format.ts'
 
 export const groupName: Column<GroupSummary> = {

@@ -4,7 +4,7 @@ import type { Job, Tube } from '../../../console/api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
 import { BytesView } from '../../components/bytes.tsx'
 import { Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
-import { api, link } from '../../data/api.ts'
+import { api, link } from '../../state/api.ts'
 import { plural } from '../../text/format.ts'
 
 export function PutJob ({ tube }: { tube?: string }): VNode {

@@ -4,7 +4,7 @@ import type { Bytes } from '../../../console/api/schemas/common.ts'
 import type { Message, Sent } from '../../../console/api/schemas/messages.ts'
 import { Action, onTopic } from '../../components/action.tsx'
 import { Checkbox, Input, numberOf, Row, Select, TextArea } from '../../components/fields.tsx'
-import { api } from '../../data/api.ts'
+import { api } from '../../state/api.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
 export function Produce ({ topic }: { topic: string }): VNode {

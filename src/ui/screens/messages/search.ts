@@ -2,8 +2,8 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { Gap } from '../../../console/api/schemas/common.ts'
 import type { Message, SearchResult } from '../../../console/api/schemas/messages.ts'
-import { Problem, send } from '../../data/request.ts'
-import { Store, useStore } from '../../data/store.ts'
+import { Problem, send } from '../../state/request.ts'
+import { Store, useStore } from '../../state/store.ts'
 import type { Call } from '../../text/command.ts'
 
 export interface Progress {

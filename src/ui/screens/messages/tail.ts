@@ -1,8 +1,8 @@
 /** Follows the new messages of a topic. */
 import { useEffect, useState } from 'preact/hooks'
 import type { Message } from '../../../console/api/schemas/messages.ts'
-import { api } from '../../data/api.ts'
-import { Problem, send } from '../../data/request.ts'
+import { api } from '../../state/api.ts'
+import { Problem, send } from '../../state/request.ts'
 import { type Call, urlOf } from '../../text/command.ts'
 
 export interface Tail {

@@ -6,7 +6,7 @@ import { Action, onCluster, onTopic } from '../../components/action.tsx'
 import { Facts, Notice } from '../../components/basics.tsx'
 import { Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
-import { api, link } from '../../data/api.ts'
+import { api, link } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
 import { pairsOf } from '../../text/pairs.ts'
 

@@ -1,0 +1,59 @@
+/**
+ * Builds requests from the declarations of the HTTP API. Only their types are imported, so the compiler checks every
+ * path, parameter and field, and the bundle contains no schema.
+ */
+import type * as access from '../../console/api/schemas/access.ts'
+import type * as clients from '../../console/api/schemas/clients.ts'
+import type * as cluster from '../../console/api/schemas/cluster.ts'
+import type * as deadLetters from '../../console/api/schemas/dead-letters.ts'
+import {
+  type BodyOf,
+  type Endpoint,
+  type ParamsOf,
+  type QueryOf,
+  type ResultOf,
+  segmentOf
+} from '../../console/api/schemas/endpoint.ts'
+import type * as groups from '../../console/api/schemas/groups.ts'
+import type * as jobs from '../../console/api/schemas/jobs.ts'
+import type * as messages from '../../console/api/schemas/messages.ts'
+import type * as monitoring from '../../console/api/schemas/monitoring.ts'
+import type * as pending from '../../console/api/schemas/pending.ts'
+import type * as topics from '../../console/api/schemas/topics.ts'
+import type { Call, Query } from '../text/command.ts'
+
+type Modules =
+  typeof access |
+  typeof clients |
+  typeof cluster |
+  typeof deadLetters |
+  typeof groups |
+  typeof jobs |
+  typeof messages |
+  typeof monitoring |
+  typeof pending |
+  typeof topics
+type EndpointsIn<Module> = Module extends unknown ? Extract<Module[keyof Module], Endpoint> : never
+type Routes = { [E in EndpointsIn<Modules> as `${E['method']} ${E['path']}`]: E }
+
+export type Result<Route extends keyof Routes> = ResultOf<Routes[Route]>
+export type Body<Route extends keyof Routes> = Routes[Route] extends { body: 'bytes' } ? string : BodyOf<Routes[Route]>
+export type QueryFor<Route extends keyof Routes> = QueryOf<Routes[Route]>
+
+type Input<Route extends keyof Routes> = ParamsOf<Routes[Route]> & { query?: QueryFor<Route>, body?: Body<Route> }
+
+/** @example api('GET /topics/:topic/messages', { topic, query: { limit: 10 } }) */
+export function api<Route extends keyof Routes> (
+  route: Route,
+  ...[input]: Route extends `${string}:${string}` ? [Input<Route>] : [Input<Route>?]
+): Call<Result<Route>> {
+  const [method, pattern] = route.split(' /') as [Call['method'], string]
+  const { query, body, ...params } = (input ?? {}) as { query?: Query, body?: unknown } & Record<string, unknown>
+  const path = pattern.replace(/:(\w+)/g, (_match, name: string) => segmentOf(String(params[name]).toWellFormed()))
+  return { method, path, query, body }
+}
+
+/** Returns the address of a screen. @example link('topics', name, 'settings') */
+export function link (...segments: ReadonlyArray<string | number>): string {
+  return ['/ui', ...segments.map(segment => segmentOf(String(segment)))].join('/')
+}

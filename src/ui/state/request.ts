@@ -1,0 +1,68 @@
+/** Sends requests to the HTTP API, and turns every failure into a problem that the page can show. */
+import { type Call, urlOf } from '../text/command.ts'
+import { Store } from './store.ts'
+
+/** The ways to log in that the listener offers. They are set while the browser has no valid login. */
+export const loginsOffered = new Store<readonly string[] | undefined>(undefined)
+
+/** The fields of an RFC 9457 problem that the page uses. */
+interface ProblemBody {
+  readonly title?: string
+  readonly detail?: string
+  readonly logins?: readonly string[]
+}
+
+export class Problem extends Error {
+  /** The HTTP status, or 0 if no response arrived. */
+  readonly status: number
+
+  constructor (status: number, message: string) {
+    super(message)
+    this.status = status
+  }
+
+  static from (error: unknown): Problem {
+    return error instanceof Problem ? error : new Problem(0, error instanceof Error ? error.message : String(error))
+  }
+}
+
+const timeoutMs = 45_000
+
+/** @throws Problem */
+export async function send<Result> (call: Call<Result>, signal?: AbortSignal): Promise<Result> {
+  let response: Response
+  let text: string
+  try {
+    response = await fetch(urlOf(call), {
+      method: call.method,
+      headers: {
+        accept: 'application/json',
+        // Without this header, a 401 would make the browser open its own password dialog.
+        'x-requested-with': 'fetch',
+        ...typeof call.body === 'object' && { 'content-type': 'application/json' }
+      },
+      body: typeof call.body === 'string' ? call.body : JSON.stringify(call.body),
+      cache: 'no-store',
+      signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...signal ? [signal] : []])
+    })
+    text = await response.text()
+  } catch {
+    const outcome = call.method === 'GET' ? '' : ' The request may or may not have taken effect.'
+    throw new Problem(0, `The broker does not respond. Check that it runs and that you can reach it.${outcome}`)
+  }
+  const body = parsed(text)
+  if (response.ok && (body !== undefined || text === '')) return body as Result
+  // A proxy in front of the broker responds in a format of its own.
+  const { title, detail, logins } = (body ?? {}) as ProblemBody
+  if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])
+  const foreign = `The response (status ${response.status}) is not RingMQ's. Check the proxy in front of it.`
+  throw new Problem(response.status, detail ?? title ?? foreign)
+}
+
+function parsed (text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
