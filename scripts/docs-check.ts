@@ -3,6 +3,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { page as compatibilityPage, pageWithRecorded } from './compatibility-table.ts'
 import { pageWithTable } from './configuration-table.ts'
 import { page as httpApiPage, pageWithRoutes } from './http-api-table.ts'
+import { monitoringFiles } from './monitoring/files.ts'
 import { page as protocolPage, pageWithTables } from './protocol-table.ts'
 import { folder, referencePages } from './reference/pages.ts'
 
@@ -12,6 +13,7 @@ const pages: ReadonlyArray<readonly [page: string, current: (text: string) => st
   [protocolPage, pageWithTables, 'npm run docs:protocol'],
   [httpApiPage, pageWithRoutes, 'npm run docs:http-api'],
   [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
+  ...[...monitoringFiles()].map(([path, text]) => [path, () => text, 'npm run deploy:monitoring'] as const),
   // A page that nothing writes any more should be gone.
   ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page =>
     [page, () => reference.get(page) ?? '', 'npm run docs:reference'] as const

@@ -1,0 +1,166 @@
+# Written by `npm run deploy:monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.
+# The rules expect one Prometheus job for each cluster.
+groups:
+  - name: ringmq
+    rules:
+      - alert: RingMQScrapeFails
+        expr: up == 0 and on (job, instance) present_over_time(ringmq_build_info[1d])
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus cannot scrape a broker
+          description: Check that the broker runs, and that Prometheus's user has the role monitor.
+      - alert: RingMQBrokerDown
+        expr: max by (job, broker) (ringmq_broker_down) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker is down
+          description: Start the broker, or replace it. Its log says why it stopped.
+      - alert: RingMQNoController
+        expr: ringmq_controller_known == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker knows no active controller
+          description: Start the missing brokers, or repair the network. Until then, topics and users cannot change.
+      - alert: RingMQOfflinePartitions
+        expr: max by (job) (ringmq_offline_partitions and ringmq_active_controller == 1) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A partition has no leader
+          description: Start the missing brokers. "ringmq cluster status" names the partitions.
+      - alert: RingMQUnderReplicated
+        expr: max by (job, broker) (ringmq_broker_replicas_behind) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker has replicas that are out of sync
+          description: Check the broker's disk and network, and the replication throttle.
+      - alert: RingMQQuarantinedPartitions
+        expr: ringmq_quarantined_partitions > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A partition is not served, because its log is damaged
+          description: The broker's log names the partition. Restore it from a backup, or delete its topic.
+      - alert: RingMQDiskFull
+        expr: ringmq_disk_used_ratio > 0.9
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of the data folder is more than 90 % full
+          description: Enlarge the disk, or lower the retention of the largest topics.
+      - alert: RingMQTopicSkew
+        expr: max by (job, topic) (ringmq_topic_skew_ratio > 2 and ringmq_topic_busiest_partition_rate > 100)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: An ordered topic's busiest partition gets more than 2 times the mean of the others, and more than 100
+            messages/s
+          description: One message group dominates. Split it into several groups, for example by customer or order.
+      - alert: RingMQRoutingFailures
+        expr: increase(ringmq_ordered_routing_failures_total[30s]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Ordered messages cannot be assigned a partition
+          description: New message groups need the controller. Check that a majority of the brokers is running.
+      - alert: RingMQDeliveriesLate
+        expr: histogram_quantile(0.99, rate(ringmq_pending_late_seconds_bucket[1m])) > 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: More than 1 % of the delayed messages are delivered over 1 s late
+          description: Check the broker's CPU, disk and clock, and spread due times that coincide.
+      - alert: RingMQDeliveriesOverdue
+        expr: ringmq_pending_overdue_seconds > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: A delayed message is more than 10 s overdue
+          description: Check the broker's free disk space, and its log for a segment that cannot be read.
+      - alert: RingMQGroupLagRising
+        expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
+          (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >
+          60 and (max by (job, consumergroup) (ringmq_consumergroup_members) > 0 or max by (job, consumergroup)
+          (ringmq_consumergroup_committed_rate) > 0)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The lag of an active consumer group keeps rising, and exceeds 60 s
+          description: The consumers are stuck or too slow. Check their logs, or add consumers and partitions.
+      - alert: RingMQJobsWaiting
+        expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0)
+        labels:
+          severity: warning
+        annotations:
+          summary: A ready job has waited more than 5 min in a tube that is not paused
+          description: The workers are gone or too slow. Start more of them.
+      - alert: RingMQDeadLetters
+        expr: increase(ringmq_dead_letters_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A consumer has given up on a message within 15 min
+          description: Read the errors with "ringmq dlq list", fix their cause, then redrive or drop the messages.
+      - alert: RingMQJobsBuried
+        expr: max by (job, tube) (ringmq_tube_buried) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A tube has buried jobs
+          description: Inspect the jobs, then kick or delete them.
+      - alert: RingMQHalfMessagesInDoubt
+        expr: ringmq_half_messages_in_doubt > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: No producer has decided a half message
+          description: Find the messages with "ringmq half list", then commit them or roll them back.
+      - alert: RingMQHangingTransactions
+        expr: ringmq_transactions_hanging > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A transaction is open for longer than the maximum timeout
+          description: It blocks read-committed consumers. Check that all partitions of __transactions have a leader.
+      - alert: RingMQCertificateExpires
+        expr: (ringmq_certificate_expiry_seconds > 0) - time() < 1209600
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate or revocation list expires within 14 days
+          description: '"ringmq security status" names the file. Renew it; the broker needs no restart.'
+      - alert: RingMQSecurityReloadFailed
+        expr: ringmq_security_files_invalid > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A changed file in security.dir is invalid
+          description: '"ringmq security status" names the file. Repair it, because it would prevent the next start.'
+      - alert: RingMQFailedLogins
+        expr: 60 * rate(ringmq_logins_total{outcome="rejected"}[1m]) > 30
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: More than 30 logins fail per minute
+          description: The audit log names the users and addresses. A client has an old password, or is guessing.

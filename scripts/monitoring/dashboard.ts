@@ -1,0 +1,130 @@
+/** The Grafana dashboard: one row of plots for each part of RingMQ, for the cluster that one Prometheus job scrapes. */
+
+/** A query by its legend. */
+type Queries = Readonly<Record<string, string>>
+type Plot = readonly [title: string, unit: string, queries: Queries]
+
+const of = (name: string): string => `${name.startsWith('process_') ? '' : 'ringmq_'}${name}{job="$job"}`
+const rate = (name: string): string => `rate(${of(name)}[$__rate_interval])`
+const quantile = (share: number, name: string): string =>
+  `histogram_quantile(${share}, sum by (le) (${rate(`${name}_bucket`)}))`
+const percentiles = (name: string): Queries => ({ p50: quantile(0.5, name), p99: quantile(0.99, name) })
+const byBroker = (query: string): Queries => ({ '{{instance}}': query })
+/** Two brokers can briefly report the same group or tube, so those take `max`. */
+const topTen = (merge: 'sum' | 'max', label: string, query: string): Queries => ({
+  [`{{${label}}}`]: `topk(10, ${merge} by (${label}) (${query}))`
+})
+
+/** Each of these numbers is red when it is above 0. */
+const problems: Queries = {
+  'Brokers down': `sum(max by (broker) (${of('broker_down')}))`,
+  'Offline partitions': `max(${of('offline_partitions')})`,
+  'Under-replicated partitions': `sum(${of('under_replicated_partitions')})`,
+  'Damaged partitions': `sum(${of('quarantined_partitions')})`,
+  'Buried jobs': `sum(${of('jobs_buried')})`,
+  'Hanging transactions': `sum(${of('transactions_hanging')})`
+}
+
+const rows: Readonly<Record<string, readonly Plot[]>> = {
+  Traffic: [
+    ['Messages in', 'cps', byBroker(rate('appended_records_total'))],
+    ['Bytes', 'Bps', { received: `sum(${rate('received_bytes_total')})`, sent: `sum(${rate('sent_bytes_total')})` }],
+    ['Produce latency', 's', percentiles('produce_seconds')],
+    ['Requests', 'reqps', topTen('sum', 'api', rate('requests_total'))],
+    ['Errors', 'cps', topTen('sum', 'class', rate('errors_total'))],
+    ['Connections', 'short', byBroker(of('connections'))]
+  ],
+  Topics: [
+    ['Messages in by topic', 'cps', topTen('sum', 'topic', rate('topic_appended_records_total'))],
+    ['Bytes out by topic', 'Bps', topTen('sum', 'topic', rate('topic_fetched_bytes_total'))],
+    ['Size of all replicas', 'bytes', topTen('sum', 'topic', of('topic_log_bytes'))]
+  ],
+  'Consumer groups': [
+    ['Lag in messages', 'short', topTen('max', 'consumergroup', of('consumergroup_lag_sum'))],
+    ['Lag in time', 's', topTen('max', 'consumergroup', of('consumergroup_lag_seconds'))],
+    ['Members', 'short', topTen('max', 'consumergroup', of('consumergroup_members'))]
+  ],
+  'Delayed messages and transactions': [
+    ['Waiting messages', 'short', byBroker(of('pending_messages'))],
+    ['Lateness', 's', { ...percentiles('pending_late_seconds'), overdue: `max(${of('pending_overdue_seconds')})` }],
+    ['Transactions', 'cps', {
+      committed: `sum(${rate('transactions_committed_total')})`,
+      aborted: `sum(${rate('transactions_aborted_total')})`
+    }]
+  ],
+  Jobs: [
+    ['Ready jobs', 'short', topTen('max', 'tube', of('tube_ready'))],
+    ['Oldest ready job', 's', topTen('max', 'tube', of('tube_oldest_ready_seconds'))],
+    ['Jobs', 'cps', { put: `sum(${rate('tube_put_total')})`, deleted: `sum(${rate('tube_deleted_total')})` }]
+  ],
+  Brokers: [
+    ['Busiest thread', 'percentunit', byBroker(`max by (instance) (${of('thread_event_loop_utilization_ratio')})`)],
+    [
+      'CPU',
+      'short',
+      byBroker(`${rate('process_cpu_user_seconds_total')} + ${rate('process_cpu_system_seconds_total')}`)
+    ],
+    ['Memory', 'bytes', byBroker(of('process_resident_memory_bytes'))],
+    ['Disk used', 'percentunit', byBroker(of('disk_used_ratio'))],
+    ['Sync time', 's', percentiles('sync_seconds')],
+    ['Partitions led', 'short', byBroker(of('leader_partitions'))]
+  ]
+}
+
+const datasource = { type: 'prometheus', uid: '$datasource' }
+/** Grafana's grid has 24 columns. */
+const [columns, plotWidth, plotHeight, numberHeight] = [24, 8, 8, 4]
+
+const targetsOf = (queries: Queries): object[] =>
+  Object.entries(queries).map(([legendFormat, expr], i) => ({ refId: 'ABCDEFGH'[i], datasource, expr, legendFormat }))
+
+export function dashboardFile (): string {
+  const width = columns / Object.keys(problems).length
+  const thresholds = { mode: 'absolute', steps: [{ color: 'green', value: null }, { color: 'red', value: 1 }] }
+  const panels: object[] = Object.entries(problems).map(([title, query], i) => ({
+    type: 'stat',
+    title,
+    datasource,
+    gridPos: { x: i * width, y: 0, w: width, h: numberHeight },
+    fieldConfig: { defaults: { thresholds }, overrides: [] },
+    targets: targetsOf({ [title]: query })
+  }))
+  let y = numberHeight
+  for (const [title, plots] of Object.entries(rows)) {
+    panels.push({ type: 'row', title, gridPos: { x: 0, y: y++, w: columns, h: 1 } })
+    for (const [i, [title, unit, queries]] of plots.entries()) {
+      const x = i * plotWidth % columns
+      panels.push({
+        type: 'timeseries',
+        title,
+        datasource,
+        gridPos: { x, y, w: plotWidth, h: plotHeight },
+        fieldConfig: { defaults: { unit, min: 0 }, overrides: [] },
+        targets: targetsOf(queries)
+      })
+      if (x + plotWidth === columns || i === plots.length - 1) y += plotHeight
+    }
+  }
+  const variables = [
+    { name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus' },
+    {
+      name: 'job',
+      label: 'Cluster',
+      type: 'query',
+      datasource,
+      query: 'label_values(ringmq_build_info, job)',
+      refresh: 2
+    }
+  ]
+  const dashboard = {
+    uid: 'ringmq',
+    title: 'RingMQ',
+    schemaVersion: 39,
+    refresh: '30s',
+    time: { from: 'now-1h', to: 'now' },
+    graphTooltip: 1,
+    templating: { list: variables },
+    panels: panels.map((panel, i) => ({ id: i + 1, ...panel }))
+  }
+  return JSON.stringify(dashboard, undefined, 2) + '\n'
+}

@@ -1,0 +1,43 @@
+/** The files in deploy/ pass their own linters, and the brokers that they describe work. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { parse, parseAllDocuments } from 'yaml'
+import { runProgram } from '../../bench/process-stats.ts'
+import { loadConfig } from '../../src/base/config/config.ts'
+import { version } from '../../src/base/package-version.ts'
+import { chart, needs, run } from './tools.ts'
+
+t.setTimeout(900_000)
+
+for (const [name, program] of Object.entries({ compose: 'docker-compose', helm: 'helm', systemd: 'systemd-analyze' })) {
+  t.test(`${name}: the rendered commands and settings work`, needs(program), async t => {
+    const { stdout } = await runProgram(process.execPath, [join(import.meta.dirname, 'run.ts'), name], {
+      withinMs: 600_000
+    })
+    const refusal = /^refused: (.*)/.exec(stdout)
+    if (refusal !== null) return t.pass('left out', { skip: `namespaces are not permitted here: ${refusal[1]}` })
+    t.match(stdout, `${name} works`)
+  })
+}
+
+t.test('the chart', needs('helm'), async t => {
+  const render = async (values: string) =>
+    parseAllDocuments((await run('helm', 'template', 'mq', chart, '--set', values)).stdout).map(each => each.toJS())
+  const find = (objects: any[], kind: string) => objects.find(object => object.kind === kind)
+
+  await t.resolves(run('helm', 'lint', '--strict', chart))
+  t.equal(parse(readFileSync(join(chart, 'Chart.yaml'), 'utf8')).appVersion, version)
+
+  const single = await render('replicas=1,security.mode=off,config.http.console=on,config.log.retention_ms=604800000')
+  const file = { name: 'broker.yaml', text: find(single, 'ConfigMap').data['mq-ringmq-0.yaml'] }
+  t.match(loadConfig({ file }).config, { securityMode: 'off', defaultReplicationFactor: 1, httpConsole: 'on' })
+
+  const podOf = async (values: string) => find(await render(values), 'StatefulSet').spec.template
+  const pod = await podOf('replicas=3')
+  t.strictSame(await podOf('replicas=4'), pod, 'an added broker restarts no other')
+  t.notSame(await podOf('config.threads=4'), pod, 'a changed setting restarts them')
+  await t.rejects(render('outside.addresses={a:1}'), /one HOST:PORT for each of the 3 brokers/)
+  await t.rejects(render('outside.addresses={a:1,b:1,c:1},security.mode=off'), /needs security.mode on/)
+  await t.rejects(render('security.mode=yes'), /must be on, migrate or off/)
+})
