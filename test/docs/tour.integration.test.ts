@@ -14,7 +14,7 @@ import { type Block, blocksOf, root, transcriptOf } from './pages.ts'
 t.setTimeout(600_000)
 
 const shownPorts = ['9092', '9093', '9094', '7001', '7002', '7003', '11300']
-const missingTools = ['kcat', 'curl'].filter(tool => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0)
+const missingTools = ['kcat', 'curl', 'jq'].filter(tool => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0)
 
 /** Output as a page shows it. `…` stands for any part of a line, and on a line of its own for any lines. */
 const patternOf = (shown: string): RegExp =>
@@ -101,6 +101,12 @@ for (const page of ['README.md', 'docs/guides/compaction.md', 'docs/guides/dedup
     for (const block of blocksOf(page, 'js', 'console')) await terminal.follow(block)
   })
 }
+
+t.test('docs/reference/http-api.md', async t => {
+  const terminal = await openTerminal(t)
+  await terminal.run('ringmq broker &')
+  for (const block of blocksOf('docs/reference/http-api.md', 'sh', 'console')) await terminal.follow(block)
+})
 
 t.test('docs/tour.md', async t => {
   const terminal = await openTerminal(t)
